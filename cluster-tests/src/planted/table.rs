@@ -504,6 +504,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[Proof::Outage { class: Class::CutLink }],
     },
     Planted {
+        name: "shown-lines-erased",
+        what: "A room erases what its limits once hid, although they have been raised since.",
+        proofs: &[Proof::Test { promise: "I38", command: "--test quick what_a_raised_limit_shows_again" }],
+    },
+    Planted {
         name: "sleepers-forgotten",
         what: "A busy shard forgets the requests of a session that is parked for hours after a move.",
         proofs: &[Proof::Test { promise: "I17", command: "--test quick a_message_that_a_phone_resends" }],

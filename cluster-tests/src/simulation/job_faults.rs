@@ -52,7 +52,7 @@ macro_rules! kinds {
     };
 }
 
-kinds! { Read ReadFeed ReadAccount LookUp Count Consult ConfirmSettings Envelopes }
+kinds! { Read ReadFeed ReadAccount LookUp FindHidden Count Consult ConfirmSettings Envelopes }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum JobFault {
@@ -92,7 +92,8 @@ impl JobFaults {
     /// Draws the delay of a job or of its result, in milliseconds.
     pub fn delay(&self, kind: JobKind) -> u64 {
         // The node times out its calls, but not its reads.
-        let can_hang = matches!(kind, JobKind::Read | JobKind::ReadFeed | JobKind::ReadAccount | JobKind::LookUp);
+        let can_hang =
+            matches!(kind, JobKind::Read | JobKind::ReadFeed | JobKind::ReadAccount | JobKind::LookUp | JobKind::FindHidden);
         match self.below(40) {
             0 if can_hang => HUNG_MS,
             0..6 => self.below(SLOW_MS_MAX),
@@ -115,6 +116,7 @@ impl JobFaults {
             Job::ReadFeed(read) => JobResult::ReadFeed(read, None),
             Job::ReadAccount(read) => JobResult::ReadAccount(read, Err(unreadable)),
             Job::LookUp(asked) => JobResult::LookUp(asked, LookedUp::Failed),
+            Job::FindHidden(asked) => JobResult::FindHidden(asked, None),
             Job::Count(asked) => JobResult::Count { asked, answers: Vec::new(), rooms_max: u64::MAX },
             Job::Consult(asked) => JobResult::Consult(asked.id, Err(*self.0.borrow_mut().dice.pick(&NO_VERDICTS))),
             Job::ConfirmSettings { epoch } => JobResult::ConfirmSettings { epoch, settings: None, entry_rules: None },

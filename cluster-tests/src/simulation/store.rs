@@ -9,6 +9,7 @@ use conclave_cluster::replica::driver::ReplicaDriver;
 use conclave_cluster::shard::stored::RecordChange;
 use conclave_cluster::shard::values;
 use conclave_muc::archive::{Archived, ArchivedMessage, InMemory, LookedUp, Lookup, Query, answer, both_archives, look_up};
+use conclave_muc::trimming::HiddenQuery;
 use conclave_xmpp::archive::{AccountMessage, Retention};
 use conclave_xmpp::{Encoded, Fragment};
 
@@ -60,7 +61,7 @@ impl Store {
                     self.archives.retain(|id, _| !both_archives(archive).contains(id));
                     self.account_archives.remove(&archive);
                 }
-                Archived::Retracted(_) => {
+                Archived::Retracted(_) | Archived::Trimmed { .. } => {
                     for (_, messages) in self.archives.iter_mut().filter(|(id, _)| both_archives(archive).contains(id)) {
                         change.clone().apply_to(messages);
                     }
@@ -97,6 +98,12 @@ impl Store {
     pub fn look_up(&self, lookup: &Lookup) -> LookedUp {
         let Ok(revisions) = look_up(lookup, &both_archives(lookup.archive).map(|archive| self.source(archive)));
         revisions
+    }
+
+    /// Finds the last message that a room's limits hide.
+    pub fn find_hidden(&self, query: &HiddenQuery) -> Option<u64> {
+        let Ok(last) = query.answer(&both_archives(query.archive?).map(|archive| self.source(archive)));
+        last
     }
 
     fn source(&self, archive: u64) -> InMemory<'_, ArchivedMessage> {

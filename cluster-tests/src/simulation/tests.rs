@@ -73,6 +73,7 @@ trials! {
     groups_survive_failovers_old_meta_and_restores
     destroyed_rooms_wait_in_the_trash
     jobs_fail_while_rooms_are_destroyed
+    jobs_fail_while_limits_erase
     jobs_fail_while_people_talk
     jobs_fail_while_contacts_talk
     jobs_fail_while_devices_vanish

@@ -25,6 +25,18 @@ impl ArchiveReader {
         let extent = self.read(|view| extent(view, owner, (start_ms, now_ms), max))?;
         Ok(RecordExtent { count: extent.count.filter(|_| is_whole), ..extent })
     }
+
+    /// How many records of `owner` follow the log index `index`. The result is exact if [`RecordExtent::count`] is.
+    pub fn count_after(&self, owner: u64, index: u64) -> Result<u64, Damage> {
+        self.read(|view| {
+            let mut count = view.count(owner);
+            for segment in view.segments.iter().filter(|segment| segment.first <= index && segment.may_have(owner)) {
+                let earlier = segment.with_run(owner, |run| run.count_while(&|entry| entry.index <= index))?;
+                count = count.saturating_sub(earlier.into());
+            }
+            Ok(count)
+        })
+    }
 }
 
 fn extent(view: &SegmentsSnapshot, owner: u64, (start_ms, now_ms): (u64, u64), max: u64) -> io::Result<RecordExtent> {

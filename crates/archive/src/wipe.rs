@@ -22,10 +22,12 @@ const SLICE_RECORDS: usize = 2048;
 /// it reindexes the whole segment. The gain must also be at least 1/64 of the segment.
 const GAIN_BYTES_MIN: u64 = 64 * 1024;
 
-/// The progress of wiping all records of one owner, that is, one room or account.
+/// The progress of wiping the records of one owner, that is, one room or account.
 #[derive(Debug)]
 pub struct OwnerWipe {
     owner: u64,
+    /// The records from here on stay.
+    before: Position,
     /// The segments still to be wiped, each identified by its first log index. A segment takes two passes over the owner's
     /// records. Pass 1 replaces runs of adjacent records with placeholders (`Filler`). Pass 2 zeroes the bodies of the rest.
     segments: VecDeque<u64>,
@@ -70,11 +72,14 @@ impl Archive {
         Ok(wipe.wiped)
     }
 
-    /// Starts wiping the records of `owner`. The wipe runs in [slices](Self::wipe_slice), so the writer can do other work too.
+    /// Starts wiping the records of `owner` up to the end of `within`, and no later one. Its start only selects the segments.
+    ///
+    /// The wipe runs in [slices](Self::wipe_slice), so the writer can do other work too.
     pub fn begin_wipe(&self, owner: u64, within: RangeInclusive<u64>) -> OwnerWipe {
         let overlapping = self.overlapping(&within);
         let segments = overlapping.iter().filter(|segment| segment.may_have(owner)).map(|segment| segment.first).collect();
-        OwnerWipe { owner, segments, after: None, runs: Some((Runs::default(), self.layout)), wiped: 0 }
+        let before = (within.end().saturating_add(1), 0);
+        OwnerWipe { owner, before, segments, after: None, runs: Some((Runs::default(), self.layout)), wiped: 0 }
     }
 
     /// Runs one slice of a wipe. Returns true once the whole wipe is complete and on disk.
@@ -83,7 +88,13 @@ impl Archive {
         if wipe.runs.as_ref().is_some_and(|(_, layout)| *layout != self.layout) {
             (wipe.after, wipe.runs) = (None, Some((Runs::default(), self.layout)));
         }
-        let slice = RecordQuery { owner: wipe.owner, after: wipe.after, max: SLICE_RECORDS, ..RecordQuery::default() };
+        let slice = RecordQuery {
+            owner: wipe.owner,
+            after: wipe.after,
+            before: Some(wipe.before),
+            max: SLICE_RECORDS,
+            ..RecordQuery::default()
+        };
         let entries = entries(&self.reader(), first, &slice)?;
         let is_last = entries.len() < SLICE_RECORDS;
         wipe.after = entries.last().filter(|_| !is_last).map(IndexEntry::position);

@@ -64,6 +64,7 @@ pub use lookups::{Counting, LookingUp};
 pub use refusal_counts::RefusalCounts;
 pub use rooms::archive_queries::Reading;
 pub use rooms::parked_sessions::parking_notice;
+pub use rooms::trimming::FindingHidden;
 
 /// The maximum size of an entry, in bytes. The log's own limit is 512 KiB.
 pub const ENTRY_BYTES_MAX: usize = 500 * 1024;

@@ -46,6 +46,8 @@ pub struct Query {
     pub is_non_anonymous: bool,
     /// The limits on the age and the number of messages. The query does not see messages beyond them.
     pub retention: Retention,
+    /// The log index up to which the room's limits have erased the archive, or 0. The source must begin behind it.
+    pub trimmed: u64,
     /// What the client requests.
     pub asked: ArchiveRequest,
     /// The log index of the one message that the service requests by its id. That message may be feed-only: nobody can guess the

@@ -18,6 +18,7 @@ use crate::moving::ImportedMessage;
 use crate::occupant::Seat;
 use crate::role::Role;
 use crate::state::Subject;
+use crate::trimming::Trimming;
 pub use hats::{Execution, HatChange, HatStep};
 pub use moderation::{Actor, Item, Moderation, Mute, Unmute};
 
@@ -89,6 +90,8 @@ pub enum Change {
     /// Deletes the history messages from before this time, because the service's retention period has passed. Since feature level
     /// 6.
     TrimHistory(Timestamp),
+    /// What the room's own limits have erased from here on, and what waits for that. Since feature level 22.
+    Trim(Arc<Trimming>),
     /// The archive gets a message of another server. Since feature level 13.
     Import(ImportedMessage),
     /// The room gets the subject that it had on another server. Since feature level 13.

@@ -55,6 +55,8 @@ pub struct RoomConfig {
     pub archive_days: u32,
     /// The maximum number of messages that the archive shows; 0 means no limit. Since feature level 4.
     pub archive_messages: u32,
+    /// Whether those two limits erase what they hide. Limits from before feature level 22 only hide.
+    pub limits_erase: bool,
     /// Whether the archive survives the room's destruction, for as long as the room tombstone exists. Since feature level 4.
     pub keeps_archive: bool,
     /// Whether an account with a reserved nick must use it.
@@ -141,6 +143,7 @@ impl Default for RoomConfig {
             archiving: true,
             archive_days: 0,
             archive_messages: 0,
+            limits_erase: false,
             keeps_archive: false,
             enforce_nick: false,
             forward_mentions: false,
@@ -279,6 +282,7 @@ impl RoomConfig {
             }
         }
         password::settle(self, &mut config, form)?;
+        retention::settle(self, &mut config, service);
         Ok(config)
     }
 }

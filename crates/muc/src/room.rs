@@ -21,7 +21,7 @@ use crate::features::room_tombstone::RoomTombstone;
 use crate::features::{
     admin, announcement, archive, audit, avatar, by_service, commands, configure, create, decline, destroy, detached_sessions,
     disco, guard, guests, hats, history, import, invite_token, inviters, iq_relay, join, leave, listed, message, nickname,
-    non_groupchat, presence, private_message, probe, register, retraction, site_only, subject, timed, versions,
+    non_groupchat, presence, private_message, probe, register, retraction, site_only, subject, timed, trimming, versions,
 };
 use crate::letter::Letter;
 use crate::occupant::{Detached, Occupant, Seat};
@@ -264,14 +264,16 @@ impl Room {
         let kept = self.archive_to_inherit(entry.time);
         if let Some(existing) = self.existing.as_deref_mut() {
             self.tombstone = None;
-            existing.archive = existing.archive.or(kept);
+            if let Some(kept) = kept.filter(|_| existing.archive.is_none()) {
+                existing.inherit(kept);
+            }
             if !is_talk {
                 create::list_if_open(existing, entry.time);
                 effects = versions::add(&self.jid, before.as_deref(), existing, entry, effects);
             }
             existing.note_archive(entry);
             inviters::expire(existing, entry.time);
-            if entry.notes_use && !matches!(entry.change, Change::TrimHistory(_)) {
+            if entry.notes_use && !matches!(entry.change, Change::TrimHistory(_) | Change::Trim(_)) {
                 existing.note_use(entry.time);
             }
         }
@@ -290,6 +292,7 @@ impl Room {
             Change::Message(said) => message::apply(self, said, entry),
             Change::Retract(retraction) => retraction::apply(self, retraction, entry),
             Change::TrimHistory(before) => history::apply_trim(self, *before),
+            Change::Trim(trimming) => trimming::apply(self, trimming),
             Change::Import(message) => import::apply(self, message, entry),
             Change::ImportSubject(subject) => import::apply_subject(self, subject, entry),
             Change::Announce(announcement) => return announcement::apply(self, announcement, entry),

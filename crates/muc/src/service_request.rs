@@ -74,6 +74,8 @@ pub enum ServiceRequest {
         /// Whether it is part of a purge, whose notices must not count against the room's limit of messages.
         is_purge: bool,
     },
+    /// Send a search or a retraction to the room with this id in the trash. Since feature level 22.
+    InTrash(u64, Box<ServiceRequest>),
     /// Set several affiliations, given as `<item/>` elements of §9.
     SetItems(Vec<Element>),
     /// Replace the vCard.
@@ -237,6 +239,10 @@ impl ServiceRequest {
                 let retract = own("retract").with("id", id).with_some("reason", reason.as_deref());
                 (IqKind::Set, retract.with_some("purge", is_purge.then_some("true")))
             }
+            ServiceRequest::InTrash(id, request) => {
+                let (kind, payload) = request.payload();
+                (kind, payload.with("trashed", &id.to_string()))
+            }
             ServiceRequest::SetItems(items) => {
                 (IqKind::Set, Element::new("query", ns::MUC_ADMIN).with_children(items.iter().cloned()))
             }
@@ -282,6 +288,15 @@ impl ServiceRequest {
             }
         }
     }
+}
+
+/// The id that a [`ServiceRequest::InTrash`] to `room` names. `None` for any other stanza, and for any sender but the service.
+pub fn trash_id(room: &BareJid, sender: &Session, stanza: &Stanza) -> Option<u64> {
+    let Stanza::Iq(iq) = stanza else { return None };
+    let is_service = sender.jid.local().is_none() && sender.jid.domain() == room.domain();
+
+    let payload = iq.payload().filter(|payload| is_service && (payload.is("search", NS) || payload.is("retract", NS)))?;
+    payload.attribute("trashed")?.parse().ok()
 }
 
 /// Whether a whole domain can have the affiliation of this name.

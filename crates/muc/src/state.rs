@@ -20,6 +20,7 @@ use crate::features::post_ids::PostId;
 use crate::features::removed_members::{self, Removals};
 use crate::features::slow_mode::SlowedSender;
 use crate::features::timed::Muted;
+use crate::features::trimming::Trimming;
 use crate::features::versions::Versions;
 use crate::lazy_queue::LazyQueue;
 use crate::moving::ImportMark;
@@ -60,6 +61,8 @@ pub struct RoomState {
     pub used: Option<Timestamp>,
     /// The id of the room's archive: the log index of the first archived message. `None` if nothing was archived yet.
     pub archive: Option<u64>,
+    /// What the room's own limits have erased, and are about to. Since feature level 22.
+    pub trimming: Option<Arc<Trimming>>,
     /// How far an import has come; `None` unless the room may take imported messages.
     pub imported: Option<ImportMark>,
     /// The invite tokens, the oldest first (XEP-0488).

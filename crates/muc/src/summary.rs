@@ -6,6 +6,9 @@ use crate::affiliation::Affiliation;
 use crate::effect::SeatChange;
 use crate::room::Room;
 
+/// The trait of a room whose limits are from before feature level 22.
+pub const LIMITS_ONLY_HIDE: &str = "limits-only-hide";
+
 /// The notable properties of a room, for operators.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Summary {
@@ -49,6 +52,7 @@ impl Room {
             ("password", config.secret.is_some()),
             ("non-anonymous", config.non_anonymous),
             ("site-only", config.site_only == Some(true)),
+            (LIMITS_ONLY_HIDE, config.has_limits() && !config.limits_erase),
         ];
         let traits = traits.into_iter().filter(|(_, holds)| *holds).map(|(name, _)| name.to_owned()).collect();
         let title = Some(config.name.clone()).filter(|name| !name.is_empty());

@@ -23,6 +23,10 @@ impl ReplicaTask {
                 let revisions = self.store.look_up(&asked.lookup);
                 self.return_result(JobResult::LookUp(asked, revisions), net);
             }
+            Job::FindHidden(asked) => {
+                let last = self.store.find_hidden(&asked.query);
+                self.return_result(JobResult::FindHidden(asked, last), net);
+            }
             Job::ReadAccount(read) => {
                 self.reads.push(*read);
                 let delay = net.up_to(READ_PAUSE_MAX);

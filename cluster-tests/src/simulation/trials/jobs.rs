@@ -1,6 +1,6 @@
 //! Workloads whose jobs are delayed, reordered and failed, on top of their other faults.
 
-use super::{backend, destruction};
+use super::{backend, destruction, trimming};
 use crate::judge::{RunJudgement, judge};
 use crate::simulation::job_faults::JobFaults;
 use crate::simulation::resumption::{ContactsPlay, Mailboxes, Play};
@@ -11,6 +11,10 @@ const PROFILES: [Profile; 3] = [Profile::Chat, Profile::Rooms, Profile::Mixed];
 
 pub fn jobs_fail_while_rooms_are_destroyed(seed: u64, faults: &JobFaults) {
     destruction::play(seed, faults);
+}
+
+pub fn jobs_fail_while_limits_erase(seed: u64, faults: &JobFaults) {
+    trimming::play(seed, faults);
 }
 
 pub fn jobs_fail_while_people_talk(seed: u64, faults: &JobFaults) {
@@ -44,8 +48,12 @@ mod tests {
     /// Both tiers together play at least this many seeds of each trial here.
     const SEEDS: u64 = 3;
 
-    const PLAYS: [fn(u64, &JobFaults); 3] =
-        [jobs_fail_while_rooms_are_destroyed, jobs_fail_while_contacts_talk, jobs_fail_while_a_backend_reads_and_guards];
+    const PLAYS: [fn(u64, &JobFaults); 4] = [
+        jobs_fail_while_rooms_are_destroyed,
+        jobs_fail_while_limits_erase,
+        jobs_fail_while_contacts_talk,
+        jobs_fail_while_a_backend_reads_and_guards,
+    ];
 
     #[test]
     fn every_kind_of_job_is_delayed_reordered_and_failed() {

@@ -19,6 +19,7 @@ mod resuming;
 mod rivals;
 mod talk;
 mod teams;
+mod trimming;
 mod users;
 
 use std::panic::{self, UnwindSafe, catch_unwind};
@@ -109,6 +110,7 @@ pub const TRIALS: &[Trial] = &[
     trial!(teams::groups_survive_failovers_old_meta_and_restores, 4),
     trial!(destruction::destroyed_rooms_wait_in_the_trash, 10),
     trial!(jobs::jobs_fail_while_rooms_are_destroyed, 10, with_job_faults),
+    trial!(jobs::jobs_fail_while_limits_erase, 10, with_job_faults),
     trial!(jobs::jobs_fail_while_people_talk, 3, with_job_faults),
     trial!(jobs::jobs_fail_while_contacts_talk, 3, with_job_faults),
     trial!(jobs::jobs_fail_while_devices_vanish, 3, with_job_faults),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 
-use conclave_muc::archive::{Archived, ArchivedMessage};
+use conclave_muc::archive::{Archived, ArchivedMessage, room_archive};
 use conclave_muc::events::EventRecord;
 use conclave_xmpp::{BareJid, Timestamp};
 
@@ -39,6 +39,9 @@ impl EventsInMemory {
             Archived::Event(record) => _ = self.events.insert((record.index, record.part), EventRecord::clone(record)),
             Archived::Kept(message) => _ = self.messages.insert(message.index, message.clone()),
             Archived::Retracted(tombstone) => _ = self.messages.remove(&tombstone.of),
+            Archived::Trimmed { archive, messages, .. } => {
+                self.messages.retain(|index, message| room_archive(message.archive) != *archive || !messages.contains(index));
+            }
             Archived::Imported(_)
             | Archived::OfAccount(_)
             | Archived::ImportedOfAccount(_)

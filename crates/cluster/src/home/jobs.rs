@@ -8,7 +8,9 @@ use conclave_muc::consent::{NoVerdict, Verdict};
 use conclave_muc::{BackendSettings, Context, EntryRules};
 use conclave_xmpp::{Encoded, StanzaError};
 
-use super::{AccountRead, Consulting, Counting, FeedRead, Home, HomeOutput, LookingUp, QuestionId, ReadResult, Reading};
+use super::{
+    AccountRead, Consulting, Counting, FeedRead, FindingHidden, Home, HomeOutput, LookingUp, QuestionId, ReadResult, Reading,
+};
 use crate::delivery::request::RequestKind;
 use crate::feed::ShardPage;
 use crate::room_quota::ReplicaCount;
@@ -25,6 +27,8 @@ pub enum Job {
     ReadAccount(Box<AccountRead>),
     /// Find a message and its corrections in a room's archive.
     LookUp(LookingUp),
+    /// Find the last message of a room's archive that the room's limits hide.
+    FindHidden(Box<FindingHidden>),
     /// Ask the other nodes for their rooms.
     Count(Counting),
     /// Ask the backend, and wait for at most [`VERDICT_MS_MAX`](super::VERDICT_MS_MAX).
@@ -49,6 +53,8 @@ pub enum JobResult {
     ReadAccount(Box<AccountRead>, Result<ReadResult, StanzaError>),
     /// The message and its corrections, or why they were not found.
     LookUp(LookingUp, LookedUp),
+    /// The log index of that message, or 0. `None` if the archive is incomplete, or could not be read.
+    FindHidden(Box<FindingHidden>, Option<u64>),
     /// The rooms of the other nodes.
     Count {
         /// The count that has ended.
@@ -89,6 +95,7 @@ impl Home {
             JobResult::ReadFeed(read, page) => home.end_feed_read(&read, page),
             JobResult::ReadAccount(read, result) => parts.accounts.account_was_read(home, *read, result),
             JobResult::LookUp(asked, revisions) => parts.looked_up(home, &asked, revisions),
+            JobResult::FindHidden(asked, last) => parts.rooms.hidden_found(home, &asked, last),
             JobResult::Count { asked, answers, rooms_max } => parts.counted(home, &asked, answers, rooms_max),
             JobResult::Consult(id, answer) => parts.consulted(home, id, answer, context),
             // Since an earlier activation asked, another home may have used newer settings.

@@ -14,6 +14,7 @@ use conclave_xmpp::{BareJid, StanzaError};
 use super::answers::Asking;
 use super::barrier::Unlogged;
 use super::context::HomeContext;
+use super::rooms::trashed_messages::trashed_target;
 use super::{Job, Parts};
 use crate::delivery::request::{Request, RequestKind};
 use crate::incarnation::Incarnation;
@@ -31,6 +32,8 @@ pub struct LookingUp {
     pub lookup: Box<Lookup>,
     session: u64,
     number: u64,
+    /// The id of the room, if it is in the trash.
+    trashed: Option<u64>,
 }
 
 /// A count of rooms, for which a creation waits.
@@ -105,8 +108,8 @@ impl HomeContext<'_> {
         let session = request.session.id;
         let number = request.number;
         self.shared.lookups.0.insert(session, vec![Held::new(Incarnation::of(at), request, context)]);
-        let unlogged = Unlogged { looking_up: Some(LookingUp { lookup, session, number }), ..Unlogged::default() };
-        self.queue(unlogged);
+        let looking_up = LookingUp { lookup, session, number, trashed: trashed_target(request) };
+        self.queue(Unlogged { looking_up: Some(looking_up), ..Unlogged::default() });
     }
 
     /// Holds a creation until the rooms are counted. The node times out its own questions, so the home needs no timeout.
@@ -236,7 +239,7 @@ impl LookingUp {
     /// Refreshes the lookup's archive id from the room's committed state. When the lookup was requested, the archive's creation
     /// may have been uncommitted, and its id unknown.
     pub(super) fn of_committed(mut self, shard: &Shard) -> LookingUp {
-        self.lookup.archive = shard.room(&self.lookup.room).and_then(|room| room.archive()).unwrap_or(self.lookup.archive);
+        self.lookup.archive = shard.archive_read_by(&self.lookup.room, self.trashed).unwrap_or(self.lookup.archive);
         self
     }
 }

@@ -15,6 +15,8 @@ mod requests;
 mod retried_posts;
 mod shared_whispers;
 mod trash;
+pub(super) mod trashed_messages;
+pub(super) mod trimming;
 mod unread_counts;
 mod unseating;
 
@@ -35,6 +37,7 @@ use privilege_uses::PrivilegeUses;
 use questions::RelayedIqs;
 use shared_whispers::SharedWhispers;
 use trash::TrashUpkeep;
+use trimming::TrimChecks;
 use unseating::Unseating;
 
 /// What a home knows about its rooms beyond the log.
@@ -59,6 +62,7 @@ pub(super) struct Rooms {
     unseating: Unseating,
     privilege_uses: PrivilegeUses,
     trash: TrashUpkeep,
+    trims: TrimChecks,
 }
 
 impl Rooms {
@@ -81,13 +85,16 @@ impl Rooms {
                     self.shared_whispers.note(room, private);
                 }
             }
+            ShardChange::Room { room, change: Change::Configure(_), .. } => {
+                if let Some(room) = home.shard.room(room) {
+                    self.trims.note(room);
+                }
+            }
             ShardChange::Trash(_) => {
-                commit
-                    .applied
-                    .rooms
-                    .iter()
-                    .filter_map(|room| home.shard.room(room))
-                    .for_each(|restored| self.endings.note(restored));
+                for restored in commit.applied.rooms.iter().filter_map(|room| home.shard.room(room)) {
+                    self.endings.note(restored);
+                    self.trims.note(restored);
+                }
             }
             ShardChange::Ended(attachment) => {
                 self.parked.retain(|_, node| *node != attachment.node());
@@ -113,6 +120,7 @@ impl Rooms {
         self.copy_pauses.end_pauses(home);
         self.expire_seats(home, now);
         self.empty_trash(home);
+        self.trim_rooms(home, now);
     }
 
     /// When a tick next has work for this part. The pattern names each field, so that a new timer cannot be forgotten here.
@@ -125,6 +133,7 @@ impl Rooms {
             member_wakes,
             copy_pauses,
             unseating,
+            trims,
             privilege_uses: _,
             trash: _,
             next_trim: _,
@@ -136,7 +145,7 @@ impl Rooms {
             shared_whispers: _,
         } = self;
 
-        if !grace.is_empty() || ending_scan.is_running() || unseating.is_running() {
+        if !grace.is_empty() || ending_scan.is_running() || unseating.is_running() || trims.has_work() {
             return Some(NEXT_TICK);
         }
         [endings.next(), member_wakes.next_deadline(), copy_pauses.next_deadline()].into_iter().flatten().min()

@@ -139,6 +139,7 @@ impl Difference {
                 && before.occupant_key == after.occupant_key
                 && before.used == after.used
                 && before.archive == after.archive
+                && before.trimming == after.trimming
                 && before.imported == after.imported
                 && before.created == after.created
                 && before.creator == after.creator

@@ -146,8 +146,13 @@ impl Trash {
 
     /// Call this when `room` has come into being. It can retract the messages of its archive, but not their copies here.
     fn yield_archive_to(&mut self, room: &Room) {
-        for id in Vec::from_iter(room.archive().into_iter().flat_map(|archive| self.with_archive(archive))) {
-            self.edit(id, |trashed| trashed.room.forget_history());
+        self.edit_sharers(room.archive(), Room::forget_history);
+    }
+
+    /// Edits all rooms that have this archive.
+    fn edit_sharers(&mut self, archive: Option<u64>, edit: impl Fn(&mut Room)) {
+        for id in Vec::from_iter(archive.into_iter().flat_map(|archive| self.with_archive(archive))) {
+            self.edit(id, |trashed| edit(&mut trashed.room));
         }
     }
 
@@ -169,6 +174,9 @@ impl Shard {
     pub(super) fn follow_room(&mut self, before: &Room, after: &mut Room, entry: &Entry, applied: &AppliedEntry) {
         if before.is_absent() {
             return self.trash.yield_archive_to(after);
+        }
+        if matches!(entry.change, Change::Trim(_)) {
+            self.trash.edit_sharers(after.archive(), |room| room.follow_trim(after.trimmed()));
         }
         if !applied.trashes {
             return;
@@ -244,16 +252,36 @@ impl Shard {
             }
             TrashChange::EraseKept(jid) => Vec::from_iter(self.erase_kept_archive(jid)),
             TrashChange::Edit { id, change, .. } => {
-                let (index, time, change) = (self.applied, self.time, Change::clone(change));
-                let entry = Entry { index, time, origin: None, notes_use: false, archives: false, change };
-                let generations = self.sessions.generations();
-
-                self.trash.edit(*id, |trashed| {
-                    trashed.room.learn(generations);
-                    trashed.room.apply(&entry);
-                });
+                self.edit_trashed(*id, change, applied);
                 Vec::new()
             }
+        }
+    }
+
+    fn edit_trashed(&mut self, id: u64, change: &Change, applied: &mut AppliedEntry) {
+        // After an undo, the archived notice tells the clients that have a copy of the message.
+        let archives = matches!(change, Change::Retract(_));
+        let entry =
+            Entry { index: self.applied, time: self.time, origin: None, notes_use: false, archives, change: change.clone() };
+        let generations = self.sessions.generations();
+
+        self.trash.edit(id, |trashed| {
+            trashed.room.learn(generations);
+            trashed.room.apply_and_archive(&entry, &mut applied.archived);
+        });
+
+        // Another room of the same archive may have the message in its history, and no later search would find it there.
+        if let Change::Retract(retraction) = change {
+            let archive = self.trash.get(id).and_then(|trashed| trashed.room.archive());
+            self.trash.edit_sharers(archive, |room| room.follow_retraction(retraction));
+        }
+    }
+
+    /// The archive of the room with the id `trashed` in the trash, or else of the existing room at `jid`.
+    pub(crate) fn archive_read_by(&self, jid: &BareJid, trashed: Option<u64>) -> Option<u64> {
+        match trashed {
+            Some(id) => self.trash.get(id)?.room.archive(),
+            None => self.room(jid)?.archive(),
         }
     }
 

@@ -2,6 +2,8 @@
 
 mod counted;
 
+use std::ops::RangeInclusive;
+
 use conclave_muc::archive::{ArchivedMessage, Sender};
 use conclave_muc::{Affiliation, Role};
 use conclave_xmpp::archive::AccountMessage;
@@ -38,6 +40,17 @@ pub fn encode(kept: &ArchivedMessage) -> Vec<u8> {
         shown: sender.shown,
     });
     proto::Kept { message: room::encode_message(&kept.message), sender }.encode_to_vec()
+}
+
+/// Encodes the body of the record that wipes a room's messages with these log indexes.
+pub fn encode_trimmed(messages: &RangeInclusive<u64>) -> Vec<u8> {
+    proto::Trimmed { first: *messages.start(), last: *messages.end() }.encode_to_vec()
+}
+
+/// Reverses [`encode_trimmed`].
+pub fn decode_trimmed(bytes: &[u8]) -> Decoded<RangeInclusive<u64>> {
+    let proto::Trimmed { first, last } = Message::decode(bytes).map_err(Undecodable::garbled)?;
+    Ok(first..=last)
 }
 
 /// Decodes the body of an archive record. `archive` and `index` come from the record's header.

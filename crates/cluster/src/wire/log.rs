@@ -5,6 +5,7 @@ mod configuration;
 mod invitations;
 mod items;
 mod looks;
+mod trimming;
 
 use conclave_muc::{Change, ClockTime, Origin};
 use conclave_xmpp::{Attachment, BareJid, Feature, Session, Timestamp};
@@ -17,6 +18,7 @@ use crate::wire::{Decoded, Undecodable, account_steps, events, full_jid, session
 use change::{decode_change, encode_change};
 pub(super) use configuration::{decode_config, encode_config};
 pub(super) use invitations::{decode_invited, decode_token, encode_invited, encode_token};
+pub(super) use trimming::{decode_trimming, encode_trimming};
 
 #[allow(missing_docs)]
 mod proto {

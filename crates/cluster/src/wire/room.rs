@@ -1,8 +1,11 @@
 //! Encodes and decodes the parts of a room (`proto/room.proto`). The generated protobuf types never leave this file.
 
+use std::sync::Arc;
+
 use conclave_muc::change::{InviteToken, Invited};
 use conclave_muc::effect::GroupchatMessage as Said;
 use conclave_muc::moving::ImportMark;
+use conclave_muc::trimming::Trimming;
 use conclave_muc::versions::{
     AffiliationVersions, Follows, ListVersion, PresenceChange, PresenceVersions, Reaffiliated, Versions,
 };
@@ -33,6 +36,7 @@ pub(crate) fn encode_head(jid: &BareJid, state: &RoomState) -> Vec<u8> {
         retracted: state.retracted.iter().copied().collect(),
         used_ms: state.used.map(|used| used.0),
         archive: state.archive,
+        trimming: state.trimming.as_ref().map(|trimming| log::encode_trimming(trimming).encode_to_vec()),
         imported: state.imported.as_ref().map(|mark| proto::ImportMark { last: mark.last.to_string(), time_ms: mark.time.0 }),
         invite_tokens: state.invite_tokens.iter().map(|token| encode_token(token).encode_to_vec()).collect(),
         removals: state.removals.iter().map(|(id, serial)| proto::Removal { id: id.to_string(), serial: *serial }).collect(),
@@ -57,6 +61,7 @@ pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<(BareJid, RoomState)> {
         retracted: head.retracted.into_iter().collect(),
         used: head.used_ms.map(Timestamp),
         archive: head.archive,
+        trimming: head.trimming.as_deref().map(read_trimming).transpose()?,
         imported: head.imported.map(|mark| ImportMark { last: mark.last.into(), time: Timestamp(mark.time_ms) }),
         invite_tokens: head.invite_tokens.iter().map(|token| read_token(token)).collect::<Decoded<Vec<_>>>()?.into(),
         removals: head.removals.into_iter().map(|removal| (removal.id.into(), removal.serial)).collect(),
@@ -148,6 +153,7 @@ pub(crate) fn encode_room_tombstone(jid: &BareJid, tombstone: &RoomTombstone) ->
         reason: tombstone.reason.clone(),
         creator: tombstone.creator,
         archive: tombstone.kept.map(|kept| kept.archive),
+        trimmed: tombstone.kept.map_or(0, |kept| kept.trimmed),
         occupant_key: tombstone.kept.map(|kept| kept.occupant_key.to_vec()).unwrap_or_default(),
     }
     .encode_to_vec()
@@ -158,7 +164,7 @@ pub(crate) fn decode_room_tombstone(bytes: &[u8]) -> Decoded<(BareJid, RoomTombs
     let alternate = tombstone.alternate.as_deref().map(BareJid::from_stored);
     let kept = tombstone
         .archive
-        .map(|archive| Ok(KeptArchive { archive, occupant_key: read_key(tombstone.occupant_key)? }))
+        .map(|archive| Ok(KeptArchive { archive, occupant_key: read_key(tombstone.occupant_key)?, trimmed: tombstone.trimmed }))
         .transpose()?;
     Ok((
         BareJid::from_stored(&tombstone.jid),
@@ -170,6 +176,10 @@ pub(crate) fn decode_room_tombstone(bytes: &[u8]) -> Decoded<(BareJid, RoomTombs
             creator: tombstone.creator,
         },
     ))
+}
+
+fn read_trimming(bytes: &[u8]) -> Decoded<Arc<Trimming>> {
+    Message::decode(bytes).map(log::decode_trimming).map_err(Undecodable::garbled)
 }
 
 fn read_token(bytes: &[u8]) -> Decoded<InviteToken> {

@@ -52,6 +52,7 @@ fn entries_survive_their_encoding() {
         .chain(changes_of_level_6())
         .chain(changes_of_level_12())
         .chain(crate::samples::changes_of_level_13())
+        .chain(crate::samples::trims())
         .chain(crate::samples::account_mutes())
         .chain(crate::samples::assigned_joins())
         .chain([crate::samples::registration_through_domain()])

@@ -50,6 +50,7 @@ mod signals;
 mod stored_room;
 mod transcripts;
 mod trash;
+mod trimming;
 mod undelivered;
 mod vcards;
 mod wire;

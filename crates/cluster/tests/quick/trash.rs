@@ -16,8 +16,8 @@ const DAY_MS: u64 = 24 * HOUR_MS;
 const BEGIN_MS: u64 = 1_000_000;
 
 /// A bench, and the samples that its node takes.
-struct Site {
-    bench: Bench,
+pub struct Site {
+    pub bench: Bench,
     window: UndoWindow,
     running_ms: u64,
 }
@@ -33,12 +33,16 @@ fn usual(limit: Limit) -> u64 {
 
 impl Site {
     fn new() -> Site {
-        let mut site = Site { bench: Bench::new(), window: UndoWindow::default(), running_ms: 0 };
+        Site::of(Bench::new())
+    }
+
+    pub fn of(bench: Bench) -> Site {
+        let mut site = Site { bench, window: UndoWindow::default(), running_ms: 0 };
         site.run(0);
         site
     }
 
-    fn run(&mut self, hours: u64) {
+    pub fn run(&mut self, hours: u64) {
         self.running_ms += hours * HOUR_MS;
         let (running_ms, now) = (self.running_ms, Timestamp(BEGIN_MS + self.running_ms));
         self.bench.context.now = now;
@@ -91,7 +95,7 @@ impl Site {
         self.bench.begin_again(0);
     }
 
-    fn ask(&mut self, request: TrashRequest) {
+    pub fn ask(&mut self, request: TrashRequest) {
         self.bench.put("admin", RequestKind::Trash(Box::new(request)));
         self.bench.commit_all();
     }

@@ -1,5 +1,6 @@
 //! The records that log entries add to the archives of rooms.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use conclave_xmpp::archive::{AccountMessage, ArchiveRecord, ScannedMessage};
@@ -36,6 +37,17 @@ pub enum Archived {
     },
     /// An event is added to the shard's feed.
     Event(Box<EventRecord>),
+    /// A room's limits wipe its oldest messages.
+    Trimmed {
+        /// The id of the room's archive.
+        archive: u64,
+        /// The log index of the entry that wipes them.
+        index: u64,
+        /// The time of that entry.
+        time: Timestamp,
+        /// The log indexes of the messages. All earlier ones are wiped already.
+        messages: RangeInclusive<u64>,
+    },
     /// The room or account has ceased to exist, and all its archived messages are wiped.
     Ended {
         /// The id of the ended room's archive.
@@ -95,6 +107,7 @@ impl Archived {
             Archived::Kept(ArchivedMessage { archive, .. })
             | Archived::Imported(ArchivedMessage { archive, .. })
             | Archived::Retracted(Tombstone { archive, .. })
+            | Archived::Trimmed { archive, .. }
             | Archived::Ended { archive, .. } => *archive,
             Archived::OfAccount(message) | Archived::ImportedOfAccount(message) => message.archive,
             Archived::WipedOfAccount { tombstone, .. } => tombstone.archive,
@@ -109,6 +122,7 @@ impl Archived {
             | Archived::Imported(ArchivedMessage { index, .. })
             | Archived::Retracted(Tombstone { index, .. })
             | Archived::WipedOfAccount { index, .. }
+            | Archived::Trimmed { index, .. }
             | Archived::Ended { index, .. } => *index,
             Archived::OfAccount(message) | Archived::ImportedOfAccount(message) => message.index,
             Archived::Event(record) => record.index,
@@ -125,6 +139,9 @@ impl Archived {
                     room_archive(kept.archive) == archive && kept.message.stanza_id == message.stanza_id
                 };
                 messages.iter_mut().filter(is_meant).for_each(|kept| *kept = kept.replaced_by(&message));
+            }
+            Archived::Trimmed { archive, messages: wiped, .. } => {
+                messages.retain(|kept| room_archive(kept.archive) != archive || !wiped.contains(&kept.index));
             }
             Archived::Ended { archive, .. } => messages.retain(|kept| room_archive(kept.archive) != archive),
         }

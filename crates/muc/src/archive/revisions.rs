@@ -62,7 +62,7 @@ pub struct Revision {
 }
 
 /// Finds the revisions of a message in [both archives](super::both_archives) of its room. The search includes messages that a
-/// retention limit hides, because those reappear if the limit is raised.
+/// retention limit hides, because those reappear if the limit is raised in time.
 ///
 /// # Errors
 /// Fails if a source cannot be read.

@@ -25,6 +25,8 @@ pub struct MessageSearch {
     pub contains: Option<String>,
     /// Only messages of this kind. A home below feature level 20 may ignore it.
     pub content_kind: Option<ContentKind>,
+    /// Whether the search also finds what the room's own limits hide. A home of an older version ignores it.
+    pub with_hidden: bool,
     /// Whether the page has the newest matches instead of the oldest.
     pub backward: bool,
     /// The maximum number of messages on the page.
@@ -62,6 +64,7 @@ impl MessageSearch {
         Element::new("search", NS)
             .with_some("contains", self.contains.as_deref())
             .with_some("content-kind", self.content_kind.map(ContentKind::as_str))
+            .with_some("with-hidden", self.with_hidden.then_some("true"))
             .with_child(query)
     }
 

@@ -74,6 +74,7 @@ impl RoomConfig {
             default_history: self.default_history.min(service.history_max),
             max_users: self.max_users.min(service.occupants_max),
             archive_days: self.archive_days.min(days_max),
+            limits_erase: self.has_limits() && service.has(Feature::RoomTrimming),
             guests: self.guests.filter(|_| service.has(Feature::Guests)),
             ..self
         }

@@ -11,7 +11,7 @@ use crate::archive::{self, ArchiveRequest, Archived, ArchivedMessage, InMemory, 
 use crate::change::{Change, Entry};
 use crate::effect::{Audience, Effect, GroupchatMessage, What};
 use crate::features::access::{self, Viewer};
-use crate::features::{announcement, retention, retraction};
+use crate::features::{announcement, retention, retraction, trimming};
 use crate::message_view::is_tombstone;
 use crate::moving::ImportedMessage;
 use crate::refusal::Refusal;
@@ -60,7 +60,14 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let Some(asked) = ArchiveRequest::parse(iq.stanza.kind, payload, |id| existing.has_sealed(id))? else {
         return Ok(iq.result(Some(&form(iq.context.service.feature_level))));
     };
-    Ok(read(query(iq, asked), iq))
+    // The service asks this for an export.
+    let query = query(iq, asked);
+    Ok(read(if room.is_asked_by_its_service(request) { with_hidden(query, context) } else { query }, iq))
+}
+
+/// Makes a query see what the room's own limits hide, as long as they have not erased it.
+fn with_hidden(query: Query, context: &Context) -> Query {
+    Query { retention: retention::of_service(context), ..query }
 }
 
 /// Decides the service's [`archive::MessageSearch`]. A search by sender also finds messages that only the history has.
@@ -79,7 +86,8 @@ pub(super) fn decide_search(iq: &RoomIq) -> Result<Outcome, Refusal> {
 
     let fetched = selection.ids.first().and_then(|id| place_of(id));
     let history = history_of_sender(iq.existing, &selection)?;
-    Ok(read(Query { fetched, history, ..query(iq, ArchiveRequest::Messages(selection)) }, iq))
+    let query = Query { fetched, history, ..query(iq, ArchiveRequest::Messages(selection)) };
+    Ok(read(if iq.payload.attribute("with-hidden").is_some() { with_hidden(query, iq.context) } else { query }, iq))
 }
 
 /// The messages that the sender in `with` has in the history. That knows senders only by their occupant ids.
@@ -123,6 +131,7 @@ fn query(iq: &RoomIq, asked: ArchiveRequest) -> Query {
         sees_jids: is_admin || is_moderator,
         is_non_anonymous: existing.config.non_anonymous,
         retention: retention::in_force(&existing.config, context),
+        trimmed: existing.trimmed(),
         asked,
         fetched: None,
         history: Vec::new(),
@@ -169,6 +178,8 @@ impl Room {
     /// Applies `entry` with [`Room::apply`], and appends the resulting changes to the archive to `archived`.
     pub fn apply_and_archive(&mut self, entry: &Entry, archived: &mut Vec<Archived>) -> Vec<Effect> {
         let (archive, tombstones) = (self.archive(), retraction::tombstones(self, entry));
+        archived.extend(trimming::wipe(self, entry));
+
         let effects = self.apply(entry);
         archived.extend(self.kept(entry, &effects).map(Archived::Kept));
         if let (Change::Import(ImportedMessage { message, sender }), Some(archive)) = (&entry.change, self.archive()) {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use conclave_xmpp::{Feature, Field, FieldKind, FullJid, Presence, Timestamp, ns};
 
+use crate::archive::{Retention, place_of};
 use crate::change::{Change, HistoryWish};
 use crate::config::{ConfigField, RoomConfig, number_of};
 use crate::effect::{Effect, GroupchatMessage, View, What};
@@ -120,6 +121,20 @@ pub(crate) fn forget(existing: &mut RoomState, is_gone: impl Fn(&GroupchatMessag
         existing.history = existing.history.iter().filter(|message| !is_gone(message)).cloned().collect();
         existing.derived.history_bytes = existing.history.content_bytes();
     }
+}
+
+/// The log index of the newest history message that `retention` keeps from newcomers; 0 if there is none.
+pub(crate) fn last_hidden(existing: &RoomState, retention: Retention) -> u64 {
+    let history = &existing.history;
+    let excess = retention.messages_max.map_or(0, |max| (history.len() as u64).saturating_sub(max));
+    let is_old = |time: Timestamp| Some(time) < retention.since;
+
+    // The history of a quiet room stays encoded.
+    if excess == 0 && !history.oldest_time().is_some_and(is_old) {
+        return 0;
+    }
+    let hidden = history.iter().zip(0..).filter(|(message, position)| *position < excess || is_old(message.time));
+    hidden.filter_map(|(message, _)| place_of(&message.stanza_id)).max().unwrap_or(0)
 }
 
 impl Room {

@@ -37,6 +37,7 @@
 //! | XEP-0313 §6.1.2 | who may read messages without joining | `access` |
 //! | XEP-0313 §3.2 | how long the archive keeps messages | `retention` |
 //! | XEP-0424, 0425 | retracting messages | `retraction`, `correction` |
+//! | none | erasure by a room's own limits | `trimming` |
 //! | none | timed bans and mutes | `timed`, `account_mute` |
 //! | none | the moderation log | `audit` |
 //! | none | members through groups | `teams` |
@@ -128,5 +129,6 @@ pub(crate) mod subject;
 pub(crate) mod teams;
 pub(crate) mod timed;
 pub(crate) mod trash;
+pub mod trimming;
 pub mod versions;
 pub(crate) mod voice_request;

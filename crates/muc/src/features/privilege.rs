@@ -122,7 +122,7 @@ fn described(existing: &RoomState, change: &Change) -> Option<(&'static str, Vec
         Change::Register { .. } | Change::Unregister { .. } => return None,
 
         Change::Announce(_) | Change::Create(_) | Change::Import(_) | Change::ImportSubject(_) => return None,
-        Change::TrimHistory(_) | Change::Unmute(_) => return None,
+        Change::TrimHistory(_) | Change::Trim(_) | Change::Unmute(_) => return None,
         Change::Detach { .. } | Change::Reattach { .. } | Change::Expire { .. } | Change::Lost { .. } => return None,
     })
 }

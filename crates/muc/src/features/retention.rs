@@ -1,10 +1,10 @@
 //! Archive retention: limits on the age and number of a room's messages. A message beyond a limit is hidden from queries at once.
-//! It stays on disk until its segment is older than the service's retention period. Until then, raising the limit makes the
-//! message visible again.
+//! Until [it is erased](super::trimming), raising the limit makes the message visible again.
 
 use conclave_xmpp::{Feature, Field, FieldKind, Timestamp};
 
 use crate::archive::Retention;
+use crate::clock_gaps::ClockGaps;
 use crate::config::{ConfigField, RoomConfig, number_of, show_boolean};
 use crate::request::{Context, Service};
 
@@ -49,20 +49,44 @@ pub(crate) const KEEP: ConfigField = ConfigField {
     },
 };
 
+/// Limits erase from the first change on that is made at feature level 22. Whoever set them earlier only meant to hide.
+pub(crate) fn settle(old: &RoomConfig, new: &mut RoomConfig, service: &Service) {
+    let is_decided = new.limits() != old.limits() && service.has(Feature::RoomTrimming);
+    new.limits_erase = new.has_limits() && (old.limits_erase || is_decided);
+}
+
 /// The effective archive retention limits: the stricter of the room's and the service's.
 pub(crate) fn in_force(config: &RoomConfig, context: &Context) -> Retention {
-    let (service, now) = (&context.service, context.now);
+    let own = of_room(config, context.now, &context.service.clock_gaps);
+    Retention { since: own.since.max(of_service(context).since), ..own }
+}
+
+pub(crate) fn of_room(config: &RoomConfig, now: Timestamp, gaps: &ClockGaps) -> Retention {
     let messages_max = (config.archive_messages > 0).then_some(u64::from(config.archive_messages));
-    Retention { since: service.days_before(now, config.archive_days).max(service.archives_since(now)), messages_max }
+    Retention { since: days_before(now, config.archive_days, gaps), messages_max }
+}
+
+pub(crate) fn of_service(context: &Context) -> Retention {
+    Retention { since: context.service.archives_since(context.now), messages_max: None }
+}
+
+fn days_before(now: Timestamp, days: u32, gaps: &ClockGaps) -> Option<Timestamp> {
+    (days > 0).then(|| gaps.before(now, u64::from(days) * DAY_MS))
+}
+
+impl RoomConfig {
+    pub(crate) fn limits(&self) -> [u32; 2] {
+        [self.archive_days, self.archive_messages]
+    }
+
+    pub(crate) fn has_limits(&self) -> bool {
+        self.limits() != [0, 0]
+    }
 }
 
 impl Service {
     /// The cutoff for archives: older messages have expired. `None` if messages never expire.
     pub fn archives_since(&self, now: Timestamp) -> Option<Timestamp> {
-        self.days_before(now, self.archive_days)
-    }
-
-    fn days_before(&self, now: Timestamp, days: u32) -> Option<Timestamp> {
-        (days > 0).then(|| self.clock_gaps.before(now, u64::from(days) * DAY_MS))
+        days_before(now, self.archive_days, &self.clock_gaps)
     }
 }

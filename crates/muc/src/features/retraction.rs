@@ -254,11 +254,24 @@ pub(super) fn is_without_text(content: &Fragment) -> bool {
 
 /// Removes a message and its corrections from the history. If one of them set the room's subject, clears the subject.
 pub(crate) fn forget(existing: &mut RoomState, id: &str, revisions: &[Retracted]) {
+    forget_copies(existing, id, revisions);
+    correction::note_retracted(existing, revisions);
+}
+
+fn forget_copies(existing: &mut RoomState, id: &str, revisions: &[Retracted]) {
     let is_gone =
         |message: &GroupchatMessage| message.stanza_id == id || revisions.iter().any(|gone| gone.stanza_id == message.stanza_id);
     history::forget(existing, is_gone);
     existing.subject.take_if(|subject| is_gone(&subject.message));
-    correction::note_retracted(existing, revisions);
+}
+
+impl Room {
+    /// Call this when another room has retracted a message of the archive that this one shares.
+    pub fn follow_retraction(&mut self, retraction: &Retraction) {
+        if let Some(existing) = self.existing.as_deref_mut() {
+            forget_copies(existing, &retraction.id, &retraction.revisions);
+        }
+    }
 }
 
 /// Decides a moderator's retraction request, in either version of XEP-0425.

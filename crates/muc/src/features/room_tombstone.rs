@@ -52,6 +52,15 @@ pub struct KeptArchive {
     pub archive: u64,
     /// The key from which the archive's occupant ids and stanza ids were derived.
     pub occupant_key: [u8; 32],
+    /// The log index up to which the room's limits have erased the archive, or 0. Since feature level 22.
+    pub trimmed: u64,
+}
+
+impl RoomState {
+    pub(crate) fn inherit(&mut self, kept: KeptArchive) {
+        self.archive = Some(kept.archive);
+        self.note_trimmed(kept.trimmed);
+    }
 }
 
 /// The expiry time for the room's tombstone, counted from now; `None` for a temporary room, which leaves no tombstone.
@@ -63,7 +72,7 @@ pub(crate) fn until(existing: &RoomState, context: &Context) -> Option<Timestamp
 pub(crate) fn of(existing: &RoomState, destruction: &Destruction) -> Option<Arc<RoomTombstone>> {
     let Destruction { alternate, reason, tombstone_until, .. } = destruction.clone();
     let archive = existing.archive.filter(|_| existing.config.keeps_archive);
-    let kept = archive.map(|archive| KeptArchive { archive, occupant_key: existing.occupant_key });
+    let kept = archive.map(|archive| KeptArchive { archive, occupant_key: existing.occupant_key, trimmed: existing.trimmed() });
     Some(Arc::new(RoomTombstone { until: tombstone_until?, alternate, reason, kept, creator: None }))
 }
 
@@ -99,12 +108,12 @@ impl Room {
         self.tombstone.as_deref().filter(|tombstone| tombstone.lasts(context))?.kept
     }
 
-    /// The id of the kept archive, after an entry of this `time` has destroyed or recreated the room. Past the tombstone's date,
+    /// The kept archive, after an entry of this `time` has destroyed or recreated the room. Past the tombstone's date,
     /// the new room has the archive's key only if the home found that the tombstone still lasts.
-    pub(crate) fn archive_to_inherit(&self, time: Timestamp) -> Option<u64> {
+    pub(crate) fn archive_to_inherit(&self, time: Timestamp) -> Option<KeptArchive> {
         let tombstone = self.tombstone.as_deref()?;
         let key = self.existing.as_deref().map(|existing| existing.occupant_key);
-        tombstone.kept.filter(|kept| time < tombstone.until || key == Some(kept.occupant_key)).map(|kept| kept.archive)
+        tombstone.kept.filter(|kept| time < tombstone.until || key == Some(kept.occupant_key))
     }
 
     /// Refuses a request to a destroyed room while its tombstone lasts.

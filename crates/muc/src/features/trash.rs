@@ -56,12 +56,8 @@ impl Room {
     pub fn of_kept_archive(&self) -> Option<Room> {
         let kept = self.tombstone()?.kept?;
         let config = RoomConfig { persistent: true, members_only: true, keeps_archive: true, ..RoomConfig::default() };
-        let state = RoomState {
-            config: config.into(),
-            occupant_key: kept.occupant_key,
-            archive: Some(kept.archive),
-            ..RoomState::default()
-        };
+        let mut state = RoomState { config: config.into(), occupant_key: kept.occupant_key, ..RoomState::default() };
+        state.inherit(kept);
         Some(Room::with_state(self.jid().clone(), state))
     }
 

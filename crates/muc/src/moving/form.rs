@@ -4,6 +4,7 @@ use conclave_xmpp::{DataForm, Element, Field, FormError, FormKind, ns};
 
 use super::RoomHead;
 use crate::config::{AllowPm, RoomConfig, fully_named, short_name};
+use crate::features::retention::{DAYS, MESSAGES};
 use crate::request::Service;
 
 /// The names of ejabberd, and ours.
@@ -98,6 +99,13 @@ impl RoomHead {
     /// Whether the form says if the room has an archive. A server without archives has no such field.
     pub fn has_archiving_field(&self) -> bool {
         self.form.children().any(is_about_archiving)
+    }
+
+    /// Whether the form limits the age or the number of the room's messages.
+    pub fn has_limits(&self) -> bool {
+        let is_limit = |field: &&Element| field.attribute("var").is_some_and(|var| [DAYS.var, MESSAGES.var].contains(&var));
+        let mut values = self.form.children().filter(is_limit).filter_map(|field| field.child("value", ns::DATA));
+        values.any(|value| value.text().parse::<u32>().is_ok_and(|limit| limit > 0))
     }
 
     /// The same head, with a form that turns the archive off.

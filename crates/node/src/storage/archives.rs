@@ -41,7 +41,7 @@ use conclave_archive::SegmentAge;
 use conclave_archive::{ArchiveReader, Record};
 use conclave_cluster::Shard;
 use conclave_cluster::erasure::{Cutoffs, Erasable};
-use conclave_cluster::home::{ArchiveJob, ReadResult};
+use conclave_cluster::home::{ArchiveJob, FindingHidden, ReadResult};
 use conclave_muc::archive::{
     Archived, LookedUp, Lookup, MessageSource, Query, Retention, answer, both_archives, feed_only_archive, look_up,
 };
@@ -248,10 +248,20 @@ impl Archives {
     /// Finds a message and its corrections, for a retraction.
     pub async fn look_up(&self, shard: u16, lookup: Lookup) -> LookedUp {
         let read = move |reader: ArchiveReader| {
-            let source = |archive| Source { reader: reader.clone(), owner: Room(&lookup.room), archive };
+            let source = |archive| Source { reader: reader.clone(), owner: Room { jid: &lookup.room, trimmed: 0 }, archive };
             look_up(&lookup, &both_archives(lookup.archive).map(source))
         };
         self.read(shard, &self.looking_up, read).await.unwrap_or(LookedUp::Failed)
+    }
+
+    /// The log index of the last message that a room's limits hide, or 0. `None` if the archive cannot tell now.
+    pub async fn find_hidden(&self, shard: u16, FindingHidden { room, query, .. }: FindingHidden) -> Option<u64> {
+        let archives = both_archives(query.archive?);
+        let read = move |reader: ArchiveReader| {
+            let source = |archive| Source { reader: reader.clone(), owner: Room { jid: &room, trimmed: 0 }, archive };
+            query.answer(&archives.map(source))
+        };
+        self.read(shard, &self.reading, read).await.ok().flatten()
     }
 
     /// `None` for the queries that share `reading`.
@@ -322,7 +332,8 @@ impl Archives {
 }
 
 pub(super) fn answer_from(reader: ArchiveReader, query: &Query) -> Result<Vec<Encoded>, Unreadable> {
-    let feed_only = Source { reader, owner: Room(&query.room), archive: feed_only_archive(query.archive) };
+    let feed_only =
+        Source { reader, owner: Room { jid: &query.room, trimmed: query.trimmed }, archive: feed_only_archive(query.archive) };
     if let Some(index) = query.fetched
         && feed_only.at(index)?.is_some()
     {

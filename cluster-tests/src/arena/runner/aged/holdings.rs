@@ -7,7 +7,7 @@ use std::path::Path;
 use conclave_archive::Remains;
 use conclave_cluster::shard::map::ShardMap;
 use conclave_cluster::wire::archive::{encode, encode_of_account};
-use conclave_muc::archive::Archived;
+use conclave_muc::archive::{Archived, room_archive};
 use conclave_node::storage::{archives, files};
 use conclave_xmpp::BareJid;
 
@@ -87,6 +87,10 @@ impl ShardHoldings {
                 }
                 Archived::Retracted(tombstone) => self.messages.retain(|message| message.index != tombstone.of),
                 Archived::WipedOfAccount { tombstone, .. } => self.messages.retain(|message| message.index != tombstone.index),
+                Archived::Trimmed { messages, .. } => {
+                    self.messages
+                        .retain(|message| room_archive(message.archive) != archive || !messages.contains(&message.index));
+                }
                 Archived::Event(_) => {}
                 Archived::Ended { .. } => self.messages.retain(|message| message.archive != archive),
             }

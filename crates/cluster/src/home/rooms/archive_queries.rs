@@ -4,6 +4,7 @@ use conclave_muc::archive::Query;
 use conclave_xmpp::{Attachment, Condition, Encoded, Session, Stanza, StanzaError};
 
 use super::Rooms;
+use super::trashed_messages::trashed_target;
 use crate::delivery::answer::{Answer, Verdict};
 use crate::delivery::request::RequestKind;
 use crate::home::answers::{Asking, direct};
@@ -23,6 +24,8 @@ pub struct Reading {
     at: Attachment,
     /// Whether the session's node gets the reply, in place of the client.
     is_for_node: bool,
+    /// The id of the room, if it is in the trash.
+    trashed: Option<u64>,
 }
 
 impl Reading {
@@ -44,7 +47,7 @@ impl Reading {
     }
 
     fn archive_in(&self, shard: &Shard) -> Option<u64> {
-        shard.room(&self.query.room)?.archive()
+        shard.archive_read_by(&self.query.room, self.trashed)
     }
 }
 
@@ -55,15 +58,15 @@ impl Rooms {
         let number = request.number;
         home.shared.reading.insert((session.id, number));
         let is_for_node = matches!(request.kind, RequestKind::Unread(_));
-        let unlogged = Unlogged { reading: Some(Reading { query, session, number, at, is_for_node }), ..Unlogged::default() };
-        home.queue(unlogged);
+        let reading = Reading { query, session, number, at, is_for_node, trashed: trashed_target(request) };
+        home.queue(Unlogged { reading: Some(reading), ..Unlogged::default() });
         home.begin_barrier();
     }
 
     /// Answers a query with the stanzas read from the archive, or with the read error.
     pub fn was_read(&mut self, home: &mut HomeContext, reading: Reading, stanzas: Result<Vec<Encoded>, StanzaError>) {
         let stanzas = reading.check_not_ended(home.shard).and(stanzas);
-        let Reading { query, session, number, at, is_for_node } = reading;
+        let Reading { query, session, number, at, is_for_node, .. } = reading;
         // If the query is not in `reading`, it began in an earlier activation. Drop the result, because the edge will retry
         // the query.
         if !home.shared.reading.remove(&(session.id, number)) {

@@ -9,6 +9,7 @@ use conclave_muc::{Change, Context, Effect, Origin, Outcome, PrivilegeUse, Reque
 use conclave_xmpp::{BareJid, Element, Feature, Session, Stanza, StanzaError};
 
 use super::questions::{Settled, bounced_iq};
+use super::trashed_messages::trashed_target;
 use super::{Rooms, budgets};
 use crate::delivery::answer::Verdict;
 use crate::delivery::request::Request;
@@ -42,11 +43,16 @@ impl Rooms {
         home: &mut HomeContext,
         room: &BareJid,
         stanza: &Arc<Stanza>,
-        Found { revisions, counted, verdict }: Found,
+        found: Found,
         asking: Asking<'_>,
         context: &Context,
     ) {
         let Asking { request, at } = asking;
+        if let Some(id) = trashed_target(request) {
+            return self.ask_trashed_room(home, (id, room), stanza, found, asking, context);
+        }
+
+        let Found { revisions, counted, verdict } = found;
         if let Some(id) = bounced_iq(room, stanza, &request.session) {
             self.fail_bounced_iq(home, room, id);
             return home.done(asking);

@@ -44,11 +44,11 @@ struct Fit {
 }
 
 impl TrashUpkeep {
-    fn is_busy(&self, home: &HomeContext) -> bool {
+    pub fn is_busy(&self, home: &HomeContext) -> bool {
         home.shared.ahead.committed() < self.last_entry || !home.has_capacity()
     }
 
-    fn propose(&mut self, home: &mut HomeContext, change: TrashChange) {
+    pub fn propose(&mut self, home: &mut HomeContext, change: TrashChange) {
         home.propose(ShardChange::Trash(change), None);
         self.last_entry = home.shared.ahead.proposed();
     }

@@ -106,6 +106,7 @@ fn of_room(room: RoomState) {
         post_ids: _,
         announced: _,
         retracted: _,
+        trimming: _,
         used: _,
         imported: _,
         created: _,

@@ -13,6 +13,7 @@ use super::items::{
     decode_affiliation, decode_item, decode_moderation, decode_nick_role, encode_affiliation, encode_item, encode_moderation,
     encode_roles,
 };
+use super::trimming::{decode_trimming, encode_trimming};
 use super::{Decoded, full_jid, lacks, looks, proto, read_session, session};
 use crate::wire::{archive, room};
 
@@ -53,6 +54,8 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
         }),
         // No check of `level` is needed: homes propose `TrimHistory` only from feature level 6 on.
         Change::TrimHistory(before) => To::TrimHistoryMs(before.0),
+        // No check of `level` is needed: homes propose `Trim` only from feature level 22 on.
+        Change::Trim(trimming) => To::Trim(encode_trimming(trimming)),
         // No check of `level` is needed: only a room of feature level 13 or later takes imports.
         Change::Import(ImportedMessage { message, sender }) => To::Import(archive::encode(&ArchivedMessage {
             archive: 0,
@@ -155,6 +158,7 @@ pub(super) fn decode_change(change: proto::entry::Change, jid: &BareJid) -> Deco
             feed_only: retraction.feed_only,
         }),
         From::TrimHistoryMs(before) => Change::TrimHistory(Timestamp(before)),
+        From::Trim(trimming) => Change::Trim(decode_trimming(trimming)),
         From::Import(bytes) => {
             let ArchivedMessage { message, sender, .. } = archive::decode(&bytes, jid, 0, 0)?;
             Change::Import(ImportedMessage { message, sender })

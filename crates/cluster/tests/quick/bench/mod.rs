@@ -248,6 +248,14 @@ impl Bench {
                     let Ok(revisions) = archive::look_up(&asked.lookup, &[InMemory(self.kept())]);
                     delivered.extend(self.finish(JobResult::LookUp(asked, revisions)));
                 }
+                HomeOutput::Job(Job::FindHidden(asked)) => {
+                    let archives = archive::both_archives(asked.query.archive.unwrap());
+                    let messages =
+                        archives.map(|id| Vec::from_iter(self.kept().iter().filter(|kept| kept.archive == id).cloned()));
+
+                    let Ok(last) = asked.query.answer(&messages.each_ref().map(|messages| InMemory(messages)));
+                    delivered.extend(self.finish(JobResult::FindHidden(asked, last)));
+                }
                 HomeOutput::Job(Job::Consult(asked)) => self.questions.push_back(*asked),
                 HomeOutput::Job(Job::Count(asked)) => self.counts.push_back(asked),
                 HomeOutput::Notice(Notice::Letter(letter)) => delivered.push(format!("letter: {}", told(&letter))),
@@ -285,7 +293,8 @@ pub fn finds(_bug: &str, _symptom: &str, story: fn()) {
         story();
         #[cfg(debug_assertions)]
         {
-            assert!(conclave_cluster::planted::plant(_bug) || conclave_accounts::planted::plant(_bug), "there is no bug {_bug}");
+            let crates = [conclave_cluster::planted::plant, conclave_accounts::planted::plant, conclave_muc::planted::plant];
+            assert!(crates.into_iter().any(|plant| plant(_bug)), "there is no bug {_bug}");
             conclave_testkit::assert_fails_with(&[_symptom], story);
         }
     });

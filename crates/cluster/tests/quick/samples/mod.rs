@@ -4,6 +4,7 @@
 
 use conclave_muc::change::*;
 use conclave_muc::config::{AllowPm, PresenceBroadcast};
+use conclave_muc::trimming::{Oldest, Trimming, Waiting};
 use conclave_muc::versions::{Follows, ListVersion, NamedVersions};
 use conclave_muc::{Affiliation, Change, ClockTime, Expiry, Role, RoomConfig, Seat, VCard};
 use conclave_xmpp::{Attachment, BareJid, Element, Fragment, FullJid, MessageKind, Nick, Session, Timestamp, ns};
@@ -326,6 +327,17 @@ pub fn changes_of_level_13() -> Vec<Change> {
     let imported = conclave_muc::moving::ImportedMessage::of_result(&bare("r@c"), &result, true).unwrap();
     let subject = conclave_muc::Subject { message: imported.message.clone(), text: "s".into() };
     vec![Change::Import(imported), Change::ImportSubject(Some(subject)), Change::ImportSubject(None)]
+}
+
+/// Changes of feature level 22: limits that erase, and what they erase.
+pub fn trims() -> Vec<Change> {
+    let config = Box::new(RoomConfig { archive_days: 1, limits_erase: true, ..config() });
+    let waiting = vec![Waiting { hidden: Oldest { archive: 7, history: 8 }, since: ClockTime(9) }];
+    vec![
+        Change::Configure(Configuration { config, removed: Vec::new(), roles: Vec::new(), ranks: None }),
+        Change::Trim(Trimming::default().into()),
+        Change::Trim(Trimming { erased: Oldest { archive: 5, history: 6 }, waiting }.into()),
+    ]
 }
 
 /// Changes of invite tokens.

@@ -328,7 +328,7 @@ impl Play {
             ReplicaDriverOutput::Job(Job::Envelopes(to, _)) => self.say(&format!("  node {node} has envelopes for shard {to}")),
             ReplicaDriverOutput::Job(Job::Consult(_)) => self.say(&format!("  node {node} asks the backend")),
             ReplicaDriverOutput::Job(Job::Count(_)) => self.say(&format!("  node {node} counts rooms")),
-            ReplicaDriverOutput::Job(Job::Read(_) | Job::ReadAccount(_) | Job::LookUp(_)) => {
+            ReplicaDriverOutput::Job(Job::Read(_) | Job::ReadAccount(_) | Job::LookUp(_) | Job::FindHidden(_)) => {
                 self.say(&format!("  node {node} reads an archive"))
             }
         }

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use conclave_accounts::Serial;
 use conclave_cluster::home::{
-    AccountRead, Consulting, Counting, FeedRead, Job, JobResult, LookingUp, ReadJob, ReadResult, Reading, VERDICT_MS_MAX,
+    AccountRead, Consulting, Counting, FeedRead, FindingHidden, Job, JobResult, LookingUp, ReadJob, ReadResult, Reading,
+    VERDICT_MS_MAX,
 };
 use conclave_cluster::shard::values;
 use conclave_raft::{Group, LARGE_PREFIX};
@@ -28,6 +29,7 @@ impl ShardTask {
             Job::ReadFeed(read) => self.read_feed(read),
             Job::ReadAccount(read) => self.read_account(read),
             Job::LookUp(asked) => self.look_up(asked),
+            Job::FindHidden(asked) => self.find_hidden(asked),
             Job::Count(asked) => self.count_rooms(asked),
             Job::Consult(asked) => self.consult(*asked),
             Job::ConfirmSettings { epoch } => self.confirm_settings(epoch),
@@ -84,6 +86,14 @@ impl ShardTask {
         self.spawn_job(async move {
             let revisions = archives.look_up(shard, (*asked.lookup).clone()).await;
             JobResult::LookUp(asked, revisions)
+        });
+    }
+
+    fn find_hidden(&self, asked: Box<FindingHidden>) {
+        let (archives, shard) = (self.shared.archives.clone(), self.shard);
+        self.spawn_job(async move {
+            let last = archives.find_hidden(shard, (*asked).clone()).await;
+            JobResult::FindHidden(asked, last)
         });
     }
 

@@ -108,7 +108,7 @@ pub(super) fn of_changes(archived: &[Archived]) -> Vec<Named> {
             Some((message.archive, Some(Owner::Account(message.account.clone()))))
         }
         Archived::Ended { archive, .. } => Some((*archive, None)),
-        Archived::Retracted(_) | Archived::WipedOfAccount { .. } | Archived::Event(_) => None,
+        Archived::Retracted(_) | Archived::WipedOfAccount { .. } | Archived::Trimmed { .. } | Archived::Event(_) => None,
     };
     archived.iter().filter_map(named).collect()
 }

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use conclave_archive::{NOBODY, Record, imported_part};
 use conclave_cluster::wire::archive::{
-    AccountRecord, decode, decode_of_account, encode, encode_imported_of_account, encode_of_account,
+    AccountRecord, decode, decode_of_account, decode_trimmed, encode, encode_imported_of_account, encode_of_account, encode_trimmed,
 };
 use conclave_cluster::wire::events::encode_event;
 use conclave_muc::archive::{Archived, ArchivedMessage, Tombstone, room_archive};
@@ -30,8 +30,11 @@ const OF_ACCOUNT: u8 = 1;
 /// The `Record::owner` value of the records that mark the end of a room.
 const ENDINGS: u64 = u64::MAX;
 
+/// The `Record::owner` value of the records that wipe the oldest messages of a room.
+const TRIMS: u64 = ENDINGS - 1;
+
 /// The `Record::owner` values of all tombstones.
-pub(super) const TOMBSTONES: RangeInclusive<u64> = WIPES..=ENDINGS - 1;
+pub(super) const TOMBSTONES: RangeInclusive<u64> = WIPES..=TRIMS - 1;
 
 /// Converts changes, given in log order, to records. `Record::part` numbers the records of one log entry from 0. If the entry has
 /// a message, that comes first. For an imported message, the numbers begin at the hash of its stanza id.
@@ -73,6 +76,9 @@ fn record_of(change: &Archived) -> Record {
             body: encode_event(&record.event),
             ..Record::default()
         },
+        Archived::Trimmed { time, messages, .. } => {
+            Record { time_ms: time.0, owner: TRIMS, body: encode_trimmed(messages), ..wipe }
+        }
         Archived::Ended { time, .. } => Record { time_ms: time.0, owner: ENDINGS, ..wipe },
     }
 }
@@ -103,6 +109,23 @@ pub(crate) enum Wipe {
     OfAccount { archive: u64, of: u64, tombstone: AccountRecord },
     /// Wipes the messages of the archive with the id `archive`, because its room has ended at log index `index`.
     Room { archive: u64, index: u64 },
+    /// A room's limits wipe its oldest messages.
+    Oldest(Trim),
+}
+
+pub(crate) struct Trim {
+    pub archive: u64,
+    /// The log index of the wipe itself.
+    pub index: u64,
+    /// The log indexes of the messages that no earlier `Trim` covers.
+    pub messages: RangeInclusive<u64>,
+}
+
+impl Trim {
+    /// Whether a tombstone of this archive, with this owner and log index, ends with its message.
+    pub(super) fn ends_tombstone(&self, owner: u64, index: u64) -> bool {
+        owner <= tombstones_of(*self.messages.end()) && index < self.index
+    }
 }
 
 impl Wipe {
@@ -111,6 +134,10 @@ impl Wipe {
     pub fn of(record: &Record) -> Option<Wipe> {
         match record.owner {
             ENDINGS => Some(Wipe::Room { archive: record.id_hash, index: record.index }),
+            TRIMS => {
+                let messages = decode_trimmed(&record.body).ok()?;
+                Some(Wipe::Oldest(Trim { archive: record.id_hash, index: record.index, messages }))
+            }
             WIPES.. if record.kind == OF_ACCOUNT => {
                 let tombstone = decode_of_account(&record.body).ok()?;
                 Some(Wipe::OfAccount { archive: record.id_hash, of: record.owner - WIPES, tombstone })
@@ -133,6 +160,10 @@ impl Wipe {
             Wipe::OfAccount { archive, of, .. } => (record.owner, record.index) == (*archive, *of),
             Wipe::Room { archive, .. } if TOMBSTONES.contains(&record.owner) => record.id_hash == *archive,
             Wipe::Room { archive, .. } => room_archive(record.owner) == *archive,
+            Wipe::Oldest(trim) if TOMBSTONES.contains(&record.owner) => {
+                record.id_hash == trim.archive && trim.ends_tombstone(record.owner, record.index)
+            }
+            Wipe::Oldest(trim) => room_archive(record.owner) == trim.archive && record.index <= *trim.messages.end(),
         }
     }
 }

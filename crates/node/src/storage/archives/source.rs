@@ -26,7 +26,11 @@ pub(super) struct Source<O> {
     pub archive: u64,
 }
 
-pub(super) struct Room<'a>(pub &'a BareJid);
+pub(super) struct Room<'a> {
+    pub jid: &'a BareJid,
+    /// The log index up to which the room's limits have erased the archive, or 0.
+    pub trimmed: u64,
+}
 
 pub(super) struct Account<'a>(pub &'a BareJid);
 
@@ -38,6 +42,11 @@ pub(super) trait Decode {
 
     fn read(&self, record: &Record) -> Result<Self::Message, Unreadable>;
     fn read_to_count(&self, record: Record) -> Result<Self::Counted, Unreadable>;
+
+    /// The log index behind which queries begin. Wiped records keep their headers, and a wipe takes a while.
+    fn trimmed(&self) -> u64 {
+        0
+    }
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -97,13 +106,17 @@ impl Decode for Source<Room<'_>> {
         if record.body.is_empty() {
             return Ok(self.wiped(record));
         }
-        decode(&record.body, self.owner.0, self.archive, record.index).map_err(Unreadable::Record)
+        decode(&record.body, self.owner.jid, self.archive, record.index).map_err(Unreadable::Record)
     }
 
     fn read_to_count(&self, record: Record) -> Result<CountedMessage, Unreadable> {
         let index = record.index;
         let body = if record.body.is_empty() { encode(&self.wiped(&record)) } else { record.body };
         CountedMessage::decode(body, index).map_err(Unreadable::Record)
+    }
+
+    fn trimmed(&self) -> u64 {
+        self.owner.trimmed
     }
 }
 
@@ -112,7 +125,7 @@ impl Source<Room<'_>> {
     /// id.
     fn wiped(&self, record: &Record) -> ArchivedMessage {
         let message = GroupchatMessage {
-            room: self.owner.0.clone(),
+            room: self.owner.jid.clone(),
             nick: None,
             occupant_id: None,
             id: None,
@@ -194,7 +207,14 @@ where
     fn extent(&self, retention: Retention) -> Result<Extent, Unreadable> {
         let (since, max) = (retention.since.unwrap_or_default(), retention.messages_max.unwrap_or(u64::MAX));
         let extent = self.reader.extent(self.archive, (since.0, crate::ticks::wall_clock().0), max).map_err(Unreadable::File)?;
-        Ok(Extent { after: extent.after.map(|(index, _)| index), count: extent.count })
+        let after = extent.after.map(|(index, _)| index);
+
+        let trimmed = self.trimmed();
+        if after.unwrap_or(0) >= trimmed {
+            return Ok(Extent { after, count: extent.count });
+        }
+        let count = extent.count.map(|_| self.reader.count_after(self.archive, trimmed)).transpose().map_err(Unreadable::File)?;
+        Ok(Extent { after: Some(trimmed), count })
     }
 
     fn has_hidden_start(&self) -> Result<bool, Unreadable> {

@@ -1,5 +1,5 @@
-//! Erases retracted messages and the messages of ended rooms. A message in a damaged segment is erased once an intact copy of the
-//! segment has been fetched.
+//! Erases retracted messages, the messages of ended rooms, and those beyond a room's limits. A message in a damaged segment is
+//! erased once an intact copy of the segment has been fetched.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -69,8 +69,8 @@ pub(super) fn repeat_wipes_from(archive: &mut Archive, from: u64) -> io::Result<
     archive.clear_unwiped()
 }
 
-/// Erases retracted messages at once. For an ended room, it erases only the message tombstones and returns `OwnerWipe`s. The
-/// caller must run each `OwnerWipe` to completion to erase the room's messages.
+/// Erases retracted messages at once. For an ended or trimmed room, it erases only the message tombstones and returns
+/// `OwnerWipe`s. The caller must run each `OwnerWipe` to completion to erase the room's messages.
 pub(super) fn wipe(
     archive: &mut Archive,
     tombstones: &mut TombstoneCache,
@@ -78,6 +78,7 @@ pub(super) fn wipe(
 ) -> io::Result<Vec<OwnerWipe>> {
     let mut records = Vec::new();
     let mut rooms = Vec::new();
+    let mut ended_tombstones = Vec::new();
     for wipe in wipes {
         match wipe {
             Wipe::Message(ref kept) => {
@@ -95,13 +96,22 @@ pub(super) fn wipe(
             Wipe::Room { archive: room, index } => {
                 rooms.extend(both_archives(room).map(|owner| archive.begin_wipe(owner, room..=index)));
                 tombstones.load(archive, archive.segment_start(room))?;
+                ended_tombstones.extend(tombstones.by_room.remove(&room).unwrap_or_default());
+            }
+            Wipe::Oldest(trim) => {
+                rooms.extend(both_archives(trim.archive).map(|owner| archive.begin_wipe(owner, trim.messages.clone())));
+                tombstones.load(archive, archive.segment_start(*trim.messages.start()))?;
 
-                // A segment may have been damaged since. Its repair repeats the wipes.
-                for (owner, index, part) in tombstones.by_room.remove(&room).unwrap_or_default() {
-                    records.extend(archive.reader().find(owner, index, part)?.as_ref().map(key_of));
+                if let Some(of_room) = tombstones.by_room.get_mut(&trim.archive) {
+                    ended_tombstones.extend(of_room.extract_if(.., |(owner, index, _)| trim.ends_tombstone(*owner, *index)));
                 }
             }
         }
+    }
+
+    // A segment may have been damaged since. Its repair repeats the wipes.
+    for (owner, index, part) in ended_tombstones {
+        records.extend(archive.reader().find(owner, index, part)?.as_ref().map(key_of));
     }
     archive.wipe_all(&records).map(|_| rooms)
 }

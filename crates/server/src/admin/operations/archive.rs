@@ -105,6 +105,7 @@ impl Operation for RoomMessages {
             sender: self.sender.map(|sender| node.domains().account(&sender)).transpose()?,
             contains: self.contains,
             content_kind,
+            with_hidden: false,
             max: self.limit.clamp(1, LIST_MAX),
         };
         find(node, &self.room, search).await
@@ -166,21 +167,27 @@ impl Operation for RoomRetract {
 
 async fn find(node: &Node, room: &str, search: MessageSearch) -> Result<MessagePage, AdminError> {
     let room = node.domains().room(room)?;
-    search_room(node, &room, &search).await?.map_err(|why| why.refusal(&room))
+    let request = ServiceRequest::Search(Box::new(search.clone()));
+    search_room(node, &room, &search, &request).await?.map_err(|why| why.refusal(&room))
 }
 
-/// The outer error is a timeout, and the inner one the room's answer.
+/// Sends `request`, which asks for `search`. The outer error is a timeout, and the inner one the room's answer.
 pub(super) async fn search_room(
     node: &Node,
     room: &BareJid,
     search: &MessageSearch,
+    request: &ServiceRequest,
 ) -> Result<Result<MessagePage, NotDone>, AdminError> {
-    in_time(async { Ok(read_page(node, room, search).await) }).await
+    in_time(async { Ok(read_page(node, room, search, request).await) }).await
 }
 
-async fn read_page(node: &Node, room: &BareJid, search: &MessageSearch) -> Result<MessagePage, NotDone> {
-    let request = ServiceRequest::Search(Box::new(search.clone()));
-    let payloads = room_actions::ask_once(&node.hub, room, &request).await?;
+async fn read_page(
+    node: &Node,
+    room: &BareJid,
+    search: &MessageSearch,
+    request: &ServiceRequest,
+) -> Result<MessagePage, NotDone> {
+    let payloads = room_actions::ask_once(&node.hub, room, request).await?;
 
     let page = search.read_page(&payloads).ok_or_else(|| NotDone::Unknown(incomplete().text))?;
     Ok(MessagePage { messages: page.messages.into_iter().map(MessageJson::from).collect(), next: page.next })

@@ -1,6 +1,7 @@
 //! Lists or retracts the messages of one sender in all rooms, a step at a time. The node keeps no state between the steps, and a
 //! retracted message has no sender. So any node can take the next step, and repeating one is safe.
 
+mod places;
 mod scan;
 mod undelivered;
 
@@ -114,8 +115,8 @@ impl Operation for SenderMessages {
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<SenderPage> {
         let mut scan = Scan::begin(self, LIST_MAX, context.node()).await?;
         let mut messages = Vec::new();
-        while let Some((room, message)) = scan.next().await? {
-            messages.push(FoundMessage { room: room.to_string(), message });
+        while let Some((place, message)) = scan.next().await? {
+            messages.push(FoundMessage { room: place.room.to_string(), message });
         }
         Ok(SenderPage { messages, end: scan.end() })
     }
@@ -163,9 +164,10 @@ async fn retract_all(
     retracted: &mut Vec<RetractedMessage>,
     node: &Node,
 ) -> Result<(), AdminError> {
-    while let Some((room, message)) = scan.next().await? {
+    while let Some((place, message)) = scan.next().await? {
         let id = message.id.unwrap_or_default();
-        let request = ServiceRequest::Retract { id: id.clone(), reason: reason.clone(), is_purge: true };
+        let request = place.ask(ServiceRequest::Retract { id: id.clone(), reason: reason.clone(), is_purge: true });
+        let room = place.room;
         let asked = in_time(async { Ok(room_actions::ask_once(&node.hub, &room, &request).await) });
         let (answer, ()) = tokio::join!(asked, sleep(RETRACTION_INTERVAL));
 

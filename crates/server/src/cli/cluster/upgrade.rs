@@ -3,15 +3,19 @@
 use std::io::Write;
 
 use conclave_cluster::erasure::Limit;
+use conclave_muc::summary::LIMITS_ONLY_HIDE;
 use conclave_xmpp::Feature;
 
 use super::say;
 use crate::admin::call::{CliError, obtain};
 use crate::admin::cluster::Upgraded;
 use crate::admin::operations::cluster::Upgrade;
+use crate::admin::operations::rooms::RoomList;
 use crate::args::WhichNode;
+use crate::cli::listing;
 use crate::cli::setup::{self, Retention};
 use crate::complaint::complain;
+use crate::terminal;
 
 pub(super) fn run(node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let Upgraded { from, to } = obtain(node, &Upgrade {})?;
@@ -41,6 +45,19 @@ fn report_retention(node: &WhichNode) -> Result<(), CliError> {
     match Limit::UndoHours.value_in(&settings).unwrap_or_default() {
         0 => complain(&"the trash is off, as this node's settings ask; `conclave settings set undo_hours 72` turns it on"),
         hours => complain(&format!("the trash is on: whatever ends can be undone for {hours} h (`undo_hours`)")),
+    }
+    report_hiding_rooms(node)
+}
+
+fn report_hiding_rooms(node: &WhichNode) -> Result<(), CliError> {
+    let mut rooms = listing::all(node, |after| RoomList { after, prefix: None })?;
+    rooms.retain(|row| row.traits.iter().any(|name| name == LIMITS_ONLY_HIDE));
+
+    for row in rooms {
+        complain(&format!(
+            "the limits of {} only hide messages, as before; once `archivedays` or `archivemessages` changes, they erase them",
+            terminal::escaped(&row.room)
+        ));
     }
     Ok(())
 }

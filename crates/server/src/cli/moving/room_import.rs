@@ -107,6 +107,12 @@ fn check_room<'a>(
         report.note(Remark::Warning, &head.jid, text);
     }
 
+    if head.has_limits() {
+        let text = "`archivedays` or `archivemessages` hides the room's older messages, and erases them after `undo_hours`; set \
+                    both to 0 to keep them";
+        report.note(Remark::Warning, &head.jid, text);
+    }
+
     let messages = check_messages(&head.jid, reader, &present, terms, report)?;
     present.losses.iter().for_each(|loss| report.note(Remark::Omission, &head.jid, loss));
     for danger in &present.dangers {

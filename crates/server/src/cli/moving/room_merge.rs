@@ -246,13 +246,14 @@ impl<'a> RoomMerger<'a> {
         Ok(RoomHead { form: reopened(head.form, before.form), ..head })
     }
 
-    /// Fails if the import would refuse the head, or if the room's export would lack messages that a limit only hides.
+    /// Fails if the import would refuse the head, or if the merge would erase messages that a limit only hides.
     fn check_head(&self, head: &RoomHead) -> Result<(), Failure> {
         match take_step(self.node, head, ImportStep::Check) {
             Err(Failure::Refused(text)) if text == ROOM_IN_USE => {}
             checked => drop(checked?),
         }
 
+        // The imported room's limits would erase, even if the present ones are from before feature level 22.
         let options = ask(self.node, &RoomOptions(RoomShow { room: head.jid.to_string() }))?.options;
         let is_limited = |option: &OptionLine| ARCHIVE_LIMITS.contains(&option.name.as_str()) && option.values != ["0"];
         if options.iter().any(is_limited) {

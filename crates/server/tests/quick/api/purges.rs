@@ -90,6 +90,38 @@ fn a_purge_displaces_no_message_from_a_full_archive() {
 }
 
 #[test]
+fn a_purge_reaches_hidden_lines_and_the_rooms_in_the_trash() {
+    let api = Api::start();
+    let run = |words: &str| api.node.admin().run(words).success();
+    let mut spammer = uploader(&api.node);
+
+    // The temporary room has more lines than a step retracts, so a cursor points into the trash.
+    for (room, is_persistent, lines) in [("hall", true, 2), ("inn", true, 2), ("tent", false, 22)] {
+        if is_persistent {
+            run(&format!("room create {room} archivemessages=1"));
+        }
+        spammer.enter(room, "Spammer");
+        (0..lines).for_each(|line| spammer.say(room, &format!("pills {line}")));
+    }
+    run("room say hall innocent");
+    run("room destroy hall");
+    run("room destroy tent");
+
+    assert!(run("room purge hall --sender user --since 1h").contains("found 2 messages"));
+    assert!(run("room purge --sender user --since 1h --yes").contains("retracted 26 messages"));
+
+    for room in ["hall", "inn", "tent"] {
+        if room != "inn" {
+            run(&format!("trash undo {room}"));
+        }
+        run(&format!("room set {room} archivemessages=0"));
+
+        let left = run(&format!("room messages {room}"));
+        assert!(!left.contains("pills") && left.contains("innocent") == (room == "hall"), "{left}");
+    }
+}
+
+#[test]
 fn a_purge_refuses_what_could_take_too_much() {
     let api = Api::start();
     let token = api.token("cleaner", "rooms,archive,moderate");

@@ -1,16 +1,19 @@
 //! Wipes read what they concern, whatever else the archive has.
 
+use std::ops::RangeInclusive;
 use std::path::Path;
 
 use conclave_archive::take_reads;
-use conclave_muc::archive::{Archived, feed_only_archive};
+use conclave_muc::archive::{Archived, ArchivedMessage, Extent, MessageSource, Retention, feed_only_archive};
+use conclave_muc::effect::GroupchatMessage;
 use conclave_xmpp::Timestamp;
 use tempfile::{TempDir, tempdir};
 
 use super::feed_only::aside;
-use super::{DAY_MS, kept, retracted};
+use super::{DAY_MS, kept, message, retracted, room};
 use crate::storage::archives::files::Files;
-use crate::storage::archives::records::{records_of, tombstones_of};
+use crate::storage::archives::records::{Wipe, records_of, tombstones_of};
+use crate::storage::archives::source::{Room, Source};
 
 const SHARD: u16 = 7;
 const ROOM: u64 = 3;
@@ -148,4 +151,65 @@ fn a_retraction_and_the_end_of_a_room_also_wipe_what_is_stored_for_the_feed() {
         apply(&mut files, &[wipe]);
         assert_eq!([3, 4].map(|index| is_wiped(&mut files, feed_only_archive(ROOM), index)), expected);
     }
+}
+
+fn trimmed(index: u64, messages: RangeInclusive<u64>) -> Archived {
+    Archived::Trimmed { archive: ROOM, index, time: Timestamp(index * DAY_MS), messages }
+}
+
+/// The message is on the day of entry 3, so that all such messages share a segment.
+fn kept_with_others(index: u64, text: &str) -> Archived {
+    let message = GroupchatMessage { time: Timestamp(3 * DAY_MS), ..message(index, text) };
+    Archived::Kept(ArchivedMessage { archive: ROOM, index, message: message.into(), sender: None })
+}
+
+#[test]
+fn a_trim_wipes_up_to_its_bound_with_the_tombstones_and_what_is_stored_for_the_feed() {
+    let dir = tempdir().unwrap();
+    let mut files = start(dir.path(), 0);
+    let log = [kept(3, "a"), aside(4), kept(5, "b"), kept(6, "c"), aside(7), kept(8, "d"), retracted(9, 3), retracted(10, 8)];
+    apply(&mut files, &log);
+
+    let trim = trimmed(11, 3..=5);
+    let wipe = Wipe::of(&records_of(std::slice::from_ref(&trim))[0]).unwrap();
+    apply(&mut files, &[trim]);
+
+    for record in records_of(&log) {
+        let is_covered = [3, 4, 5, 9].contains(&record.index);
+        assert_eq!(is_wiped(&mut files, record.owner, record.index), is_covered || record.index == 8, "{record:?}");
+        assert_eq!(wipe.concerns(&record), is_covered, "a salvage and {record:?}");
+    }
+}
+
+#[test]
+fn a_fetched_segment_brings_no_trimmed_text_back() {
+    let dir = tempdir().unwrap();
+    apply(&mut start(dir.path(), 0), &[kept(3, "a"), kept(4, "b"), kept(5, "c"), trimmed(6, 3..=3), trimmed(7, 4..=4)]);
+    std::fs::remove_file(dir.path().join(format!("{SHARD}/{:020}.seg", 3))).unwrap();
+
+    let mut files = start(dir.path(), 7);
+    adopt(&mut files, kept(3, "a"));
+    assert_eq!([3, 4, 5].map(|index| is_wiped(&mut files, ROOM, index)), [true, true, false]);
+}
+
+#[test]
+fn queries_begin_behind_a_trim_before_and_after_its_wipe() {
+    let dir = tempdir().unwrap();
+    let mut files = start(dir.path(), 0);
+    let text = "x".repeat(4000);
+    apply(&mut files, &Vec::from_iter((3..=200).map(|index| kept_with_others(index, &text))));
+
+    let jid = room();
+    let source = Source { reader: files.reader(SHARD), owner: Room { jid: &jid, trimmed: 150 }, archive: ROOM };
+    for changes in [&[][..], &[trimmed(201, 3..=150)]] {
+        apply(&mut files, changes);
+
+        for (messages_max, after) in [(None, 150), (Some(60), 150), (Some(10), 190)] {
+            let extent = source.extent(Retention { since: None, messages_max }).unwrap();
+            assert_eq!(extent, Extent { after: Some(after), count: Some(200 - after) });
+        }
+    }
+
+    assert!(source.reader.count(ROOM) < 100, "no filler has freed the space");
+    assert_eq!([150, 151].map(|index| is_wiped(&mut files, ROOM, index)), [true, false]);
 }

@@ -1,22 +1,20 @@
-//! One bounded step through the archives of all rooms, in the order of their addresses.
+//! One bounded step through the archives of all rooms.
 //!
-//! The cursor `ROOM/ID` continues in that room after that message. `ROOM` alone continues with the next room.
+//! The cursor `PLACE/ID` continues in that room after that message. `PLACE` alone continues with the next room.
 
-use std::collections::VecDeque;
 use std::time::Duration;
 
-use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_muc::archive::MessageSearch;
+use conclave_muc::service_request::ServiceRequest;
 use conclave_node::Node;
 use conclave_xmpp::{BareJid, Feature};
 use tokio::time::Instant;
 
+use super::places::{Place, Places, exists};
 use super::{PurgeFailure, SenderMessages, StepEnd};
 use crate::admin::message_json::MessageJson;
 use crate::admin::operations::archive::{MessagePage, search_room};
-use crate::admin::operations::in_time;
 use crate::admin::room_actions::NotDone;
-use crate::admin::rooms::Rooms;
 use crate::admin::{AdminError, Reason};
 
 /// The maximum number of pages that one step reads. A home scans up to 10,000 messages for each.
@@ -27,10 +25,9 @@ const STEP_MAX: Duration = Duration::from_secs(5);
 
 pub(super) struct Scan<'a> {
     node: &'a Node,
-    /// Its `after` is the position in the first of `rooms`, and its `max` the number of messages left to this step.
+    /// Its `after` is the position in the present place, and its `max` the number of messages left to this step.
     search: MessageSearch,
-    rooms: VecDeque<BareJid>,
-    has_more_rooms: bool,
+    places: Places<'a>,
     /// The rest of the current page, newest first.
     page: Option<MessagePage>,
     pages_left: u32,
@@ -48,30 +45,24 @@ impl<'a> Scan<'a> {
         let only = asked.room.map(|room| node.domains().room(&room)).transpose()?;
 
         let cursor = asked.cursor.unwrap_or_default();
-        let (last_room, after) = cursor.split_once('/').map_or((cursor.as_str(), None), |(room, id)| (room, Some(id.to_owned())));
-        let is_valid = |room: BareJid| room.as_str() == last_room && only.as_ref().is_none_or(|only| *only == room);
-        if !cursor.is_empty() && !node.domains().room(last_room).is_ok_and(is_valid) {
-            return Err(AdminError::invalid("the cursor is not the `next` value of a page of this call"));
-        }
+        let (last, after) = cursor.split_once('/').map_or((cursor.as_str(), None), |(place, id)| (place, Some(id.to_owned())));
+        let mut places = Places::after(last, after.is_some(), only, node).await?;
 
-        let mut rooms = VecDeque::from_iter(after.is_some().then(|| BareJid::from_stored(last_room)));
-        let mut has_more_rooms = false;
-        match only {
-            Some(room) if cursor.is_empty() => rooms.push_back(existing(room, node).await?),
-            Some(_) => {}
-            None => {
-                let (rows, more) = in_time(node.list(WhichRooms { after: last_room.to_owned(), max: PAGES_MAX })).await?;
-                rooms.extend(rows.iter().map(|row| BareJid::from_stored(&row.room)));
-                has_more_rooms = more;
-            }
-        }
-
-        let start = Some(asked.since);
+        // The unfinished room may have left the trash.
+        let is_same_place = places.current().await?.is_some_and(|place| place.to_string() == last);
+        let search = MessageSearch {
+            sender: Some(sender),
+            start: Some(asked.since),
+            end: asked.until,
+            after: after.filter(|_| is_same_place),
+            with_hidden: true,
+            max,
+            ..MessageSearch::default()
+        };
         Ok(Scan {
             node,
-            search: MessageSearch { sender: Some(sender), start, end: asked.until, after, max, ..MessageSearch::default() },
-            rooms,
-            has_more_rooms,
+            search,
+            places,
             page: None,
             pages_left: PAGES_MAX,
             deadline: Instant::now() + STEP_MAX,
@@ -82,11 +73,11 @@ impl<'a> Scan<'a> {
     }
 
     /// The next message and its room; `None` at the end of the step. Only the next call moves the cursor past this message.
-    pub async fn next(&mut self) -> Result<Option<(BareJid, MessageJson)>, AdminError> {
-        while let Some(room) = self.rooms.front().cloned() {
+    pub async fn next(&mut self) -> Result<Option<(Place, MessageJson)>, AdminError> {
+        while let Some(place) = self.places.current().await? {
             let is_late = Instant::now() >= self.deadline;
             if let Some(id) = self.given.take() {
-                self.advance(&room, Some(id));
+                self.advance(&place, Some(id));
                 if is_late {
                     break;
                 }
@@ -97,7 +88,7 @@ impl<'a> Scan<'a> {
                 if self.pages_left == 0 || self.search.max == 0 || (is_late && self.pages_left < PAGES_MAX) {
                     break;
                 }
-                self.read(&room).await?;
+                self.read(&place).await?;
                 continue;
             };
 
@@ -105,9 +96,9 @@ impl<'a> Scan<'a> {
                 Some(message) => {
                     self.given.clone_from(&message.id);
                     self.page = Some(page);
-                    return Ok(Some((room, message)));
+                    return Ok(Some((place, message)));
                 }
-                None => self.advance(&room, page.next),
+                None => self.advance(&place, page.next),
             }
         }
         Ok(None)
@@ -118,30 +109,31 @@ impl<'a> Scan<'a> {
     }
 
     pub fn end(self) -> StepEnd {
-        let has_more = self.has_more_rooms || !self.rooms.is_empty();
-        StepEnd { failures: self.failures, next: has_more.then_some(self.cursor) }
+        StepEnd { failures: self.failures, next: self.places.has_more().then_some(self.cursor) }
     }
 
     /// Moves past the message `id`, or else past the room.
-    fn advance(&mut self, room: &BareJid, id: Option<String>) {
+    fn advance(&mut self, place: &Place, id: Option<String>) {
         match &id {
-            Some(id) => self.cursor = format!("{room}/{id}"),
+            Some(id) => self.cursor = format!("{place}/{id}"),
             None => {
-                self.cursor = room.to_string();
-                self.rooms.pop_front();
+                self.cursor = place.to_string();
+                self.places.advance();
             }
         }
         self.search.after = id;
     }
 
-    async fn read(&mut self, room: &BareJid) -> Result<(), AdminError> {
+    async fn read(&mut self, place: &Place) -> Result<(), AdminError> {
         self.pages_left -= 1;
-        let mut found = search_room(self.node, room, &self.search).await?;
+        let room = &place.room;
+        let request = place.ask(ServiceRequest::Search(Box::new(self.search.clone())));
+        let mut found = search_room(self.node, room, &self.search, &request).await?;
 
         // An outage of the shard fails the step. But one unreadable archive must not keep the caller from all later rooms.
         if found.as_ref().is_err_and(|why| why.reason() == Reason::Unavailable) {
             exists(room, self.node).await?;
-            found = search_room(self.node, room, &self.search).await?;
+            found = search_room(self.node, room, &self.search, &request).await?;
         }
 
         match found {
@@ -151,10 +143,10 @@ impl<'a> Scan<'a> {
                 self.page = Some(page);
             }
             // The room has ended since it was listed.
-            Err(NotDone::NoRoom) => self.advance(room, None),
+            Err(NotDone::NoRoom) => self.advance(place, None),
             Err(why) => {
                 self.note_failure(room, None, why.refusal(room));
-                self.advance(room, None);
+                self.advance(place, None);
             }
         }
         Ok(())
@@ -172,16 +164,4 @@ pub(super) fn parse_sender(text: &str, node: &Node) -> Result<BareJid, AdminErro
         return Err(AdminError::invalid(format!("{server} is this server; purge its accounts one by one")));
     }
     Ok(server)
-}
-
-async fn existing(room: BareJid, node: &Node) -> Result<BareJid, AdminError> {
-    if exists(&room, node).await? { Ok(room) } else { Err(NotDone::NoRoom.refusal(&room)) }
-}
-
-/// Fails if the room's home does not answer.
-async fn exists(room: &BareJid, node: &Node) -> Result<bool, AdminError> {
-    match node.hub.room(room).await {
-        (line, true) => Ok(line.is_some()),
-        (_, false) => Err(AdminError::unavailable(format!("the home of {room} is not responding; retry"))),
-    }
 }

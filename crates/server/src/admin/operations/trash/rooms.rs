@@ -239,7 +239,10 @@ async fn undo(context: &AdminContext<'_>, trashed: &Trashed) -> Result<String, A
         Ok(None) => " Attach it to its groups again, which brings their members back.".to_owned(),
         Err(_) => " It returns to its groups as soon as the cluster responds.".to_owned(),
     };
-    Ok(format!("{room} is back, and is persistent.{groups} Repeat any purge that you have run since its end"))
+
+    let purges_reach_trash = node.cluster.meta().borrow().has(Feature::RoomTrimming);
+    let purges = if purges_reach_trash { "" } else { " Repeat any purge that you have run since its end." };
+    Ok(format!("{room} is back, and is persistent.{groups}{purges}"))
 }
 
 async fn check_rooms_max(node: &Node) -> Result<(), AdminError> {

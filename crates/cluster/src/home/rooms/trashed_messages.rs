@@ -1,0 +1,58 @@
+//! A purge searches and retracts in the rooms of the trash too. Otherwise an undo would bring the purged messages back.
+
+use std::sync::Arc;
+
+use conclave_muc::service_request::trash_id;
+use conclave_muc::{Change, Context, Effect, Outcome, RoomRequest};
+use conclave_xmpp::{BareJid, Condition, Stanza, StanzaError};
+
+use super::Rooms;
+use crate::delivery::request::{Request, RequestKind};
+use crate::home::answers::Asking;
+use crate::home::context::HomeContext;
+use crate::home::lookups::Found;
+use crate::shard::entry::TrashChange;
+
+/// The id of the room in the trash to which the service has sent `request`. `None` for all other requests.
+pub(in crate::home) fn trashed_target(request: &Request) -> Option<u64> {
+    let RequestKind::Room(room, stanza) = &request.kind else { return None };
+    trash_id(room, &request.session, stanza)
+}
+
+impl Rooms {
+    pub(super) fn ask_trashed_room(
+        &mut self,
+        home: &mut HomeContext,
+        (id, jid): (u64, &BareJid),
+        stanza: &Arc<Stanza>,
+        found: Found,
+        asking: Asking<'_>,
+        context: &Context,
+    ) {
+        // An existing room must do the retractions in an archive that it shares, because its history has copies.
+        let trashed = home.shard.trash().get(id).map(|trashed| &trashed.room).filter(|room| room.jid() == jid);
+        let in_use = home.speculative_room(jid).archive();
+        let Some(room) = trashed.filter(|room| in_use.is_none() || room.archive() != in_use) else {
+            let error = StanzaError::new(Condition::ItemNotFound).text("the room has left the trash").by(jid.domain());
+            return home.refuse(jid, stanza, asking, &error);
+        };
+
+        let asked = RoomRequest { revisions: found.revisions, ..asking.request.as_room_request(asking.at, stanza.clone()) };
+        match room.clone().knowing(home.shard.sessions.generations()).decide(&asked, context) {
+            Ok(Outcome::Archive(query)) => self.read(home, query, asking),
+            Ok(Outcome::LookUp(lookup)) => {
+                home.look_up(lookup, asking, context);
+                home.begin_barrier();
+            }
+            Ok(Outcome::Send(effects)) => home.answer(jid, effects, asking),
+            Ok(Outcome::Log(change @ Change::Retract(_))) if !self.trash.is_busy(home) => {
+                self.trash.propose(home, TrashChange::Edit { id, room: jid.clone(), change: change.into() });
+
+                let Stanza::Iq(iq) = &**stanza else { return home.done(asking) };
+                home.answer(jid, vec![Effect::answer(&asking.request.session, iq.result(None))], asking);
+            }
+            Ok(_) => home.refuse(jid, stanza, asking, &StanzaError::wait("the trash is changing; retry")),
+            Err(refusal) => home.refuse(jid, stanza, asking, &refusal.to_error(jid)),
+        }
+    }
+}
