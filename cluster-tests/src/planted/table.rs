@@ -198,6 +198,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[Proof::Test { promise: "no upload runs as a page", command: "--test quick no_upload_is_presented" }],
     },
     Planted {
+        name: "retracted-file-served",
+        what: "The file of a retracted message is still served.",
+        proofs: &[Proof::Test { promise: "I34", command: "--test quick a_file_follows_the_last_message" }],
+    },
+    Planted {
         name: "file-swept-early",
         what: "A lagging replica deletes the files whose slots it has yet to apply.",
         proofs: &[Proof::Test { promise: "I30", command: "--test quick a_lagging_replica_keeps" }],

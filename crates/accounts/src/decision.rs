@@ -170,26 +170,30 @@ impl Decision {
         let mut shards = BTreeMap::<u16, Vec<Jid>>::new();
         to.into_iter().for_each(|to| shards.entry(self.at.directory.shard_of(&to.to_bare())).or_default().push(to));
         let may_drop = !matches!(content, Content::Stanza(_) | Content::Unavailable(_));
+        for (shard, to) in shards.iter().flat_map(|(shard, all)| all.chunks(RECEIVERS_MAX).map(|to| (*shard, to.to_vec()))) {
+            if !may_drop || self.state.outbox.with(shard).bytes < OUTBOX_BYTES_HARD_MAX {
+                self.post_to_shard(from, shard, to, content);
+            }
+        }
+    }
+
+    /// Puts one envelope into the outbox, however full that is.
+    pub(crate) fn post_to_shard(&mut self, from: &Jid, shard: u16, to: Vec<Jid>, content: &Content) {
         let sender = from.to_bare();
         let generation =
             self.state.generations().get(&sender).copied().max(self.at.directory.generation_of(&sender)).unwrap_or(0);
-        for (shard, to) in shards.iter().flat_map(|(shard, all)| all.chunks(RECEIVERS_MAX).map(|to| (*shard, to.to_vec()))) {
-            let peer = self.state.outbox.with(shard);
-            if !may_drop || peer.bytes < OUTBOX_BYTES_HARD_MAX {
-                let floor = if planted::is(Bug::NumbersReused) { 0 } else { u64::from(self.at.node) << NODE_SHIFT };
-                let number = peer.posted.max(floor) + 1;
-                let envelope = Envelope {
-                    number,
-                    time: self.at.now,
-                    from: from.clone(),
-                    generation,
-                    except: self.exceptions(&sender, &to, content),
-                    to,
-                    content: content.clone(),
-                };
-                self.push(AccountStep::Post(shard, envelope));
-            }
-        }
+
+        let floor = if planted::is(Bug::NumbersReused) { 0 } else { u64::from(self.at.node) << NODE_SHIFT };
+        let envelope = Envelope {
+            number: self.state.outbox.with(shard).posted.max(floor) + 1,
+            time: self.at.now,
+            from: from.clone(),
+            generation,
+            except: self.exceptions(&sender, &to, content),
+            to,
+            content: content.clone(),
+        };
+        self.push(AccountStep::Post(shard, envelope));
     }
 
     /// See [`Envelope::except`].
@@ -203,16 +207,20 @@ impl Decision {
 
     /// Refuses a user's stanza while the shard of `to` does not take its envelopes.
     pub(crate) fn check_outbox(&self, to: &Jid) -> Result<(), StanzaError> {
-        self.check_outbox_below(to, OUTBOX_BYTES_MAX)
+        self.check_outbox_of(self.at.directory.shard_of(&to.to_bare()))
+    }
+
+    pub(crate) fn check_outbox_of(&self, shard: u16) -> Result<(), StanzaError> {
+        self.check_outbox_below(shard, OUTBOX_BYTES_MAX)
     }
 
     /// The same for a stanza that may be lost, and must not take the space of the others.
     pub(crate) fn check_spare_outbox(&self, to: &Jid) -> Result<(), StanzaError> {
-        self.check_outbox_below(to, OUTBOX_BYTES_MAX / 4)
+        self.check_outbox_below(self.at.directory.shard_of(&to.to_bare()), OUTBOX_BYTES_MAX / 4)
     }
 
-    fn check_outbox_below(&self, to: &Jid, bytes_max: usize) -> Result<(), StanzaError> {
-        if self.state.outbox.with(self.at.directory.shard_of(&to.to_bare())).bytes < bytes_max {
+    fn check_outbox_below(&self, shard: u16, bytes_max: usize) -> Result<(), StanzaError> {
+        if self.state.outbox.with(shard).bytes < bytes_max {
             return Ok(());
         }
         Err(StanzaError::wait("the recipient's nodes are busy or cannot be reached; try again later"))

@@ -1,8 +1,10 @@
 //! Uploaded files (XEP-0363). The uploader's shard keeps a record of each; the bytes never enter a log.
 //!
-//! A record begins as a slot, becomes a file, and ends. An ended record stays until its objects have left the bucket.
+//! A record begins as a slot, becomes a file, and ends. A file may wait in the trash before its end. An ended record stays until
+//! its objects have left the bucket.
 
 mod id;
+mod links;
 mod presentation;
 mod records;
 mod shares;
@@ -10,10 +12,11 @@ mod slots;
 
 use std::sync::Arc;
 
-use conclave_xmpp::BareJid;
+use conclave_xmpp::{BareJid, Timestamp};
 
 use crate::{AccountStep, Decision};
 pub use id::FileId;
+pub use links::{FileLink, LinkChange, MessageKey};
 pub use records::{CopyFate, FileRecords};
 pub use shares::{Admission, Transfer};
 
@@ -49,6 +52,33 @@ pub struct FileRecord {
     pub stage: FileStage,
     /// When the stage began, on the shard clock.
     pub since: u64,
+    /// The digests of the uploader's messages that link the file. `None` if some are unknown, so that no retraction may take the
+    /// file. Since feature level 22.
+    pub links: Option<Arc<[u64]>>,
+    /// Set while a stored file waits in the trash. Since feature level 22.
+    pub trashed: Option<TrashedFile>,
+}
+
+/// How a file has come into the trash.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct TrashedFile {
+    /// When, on the shard clock.
+    pub since: u64,
+    /// When, for people.
+    pub time: Timestamp,
+    /// The gravest cause so far.
+    pub cause: TrashCause,
+}
+
+/// Why a file is in the trash, the mildest cause first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum TrashCause {
+    /// The uploader has retracted its last message with a link. Another such message brings the file back.
+    Retracted,
+    /// A moderator or a purge has retracted that message.
+    Moderated,
+    /// An admin has deleted the file.
+    Deleted,
 }
 
 /// The stages of a record, in their order.
@@ -78,10 +108,21 @@ pub enum FileAction {
     Find,
     /// Fills an open slot. The bytes are durable.
     Store(FileContent),
+    /// Puts a file into the trash, or ends a slot. Since feature level 22.
+    Trash,
+    /// Takes a file out of the trash. Since feature level 22.
+    Restore,
     /// Ends a slot or a file.
     End,
     /// Removes an ended record. The bucket has none of its objects.
     Forget,
+}
+
+impl FileRecord {
+    /// Whether this is an open slot, or a file outside the trash.
+    pub fn is_in_use(&self) -> bool {
+        self.stage != FileStage::Ended && self.trashed.is_none()
+    }
 }
 
 impl Decision {
@@ -99,15 +140,38 @@ impl Decision {
     /// Carries out an action, if the record is at a stage that allows it.
     pub fn change_file(&mut self, id: FileId, action: FileAction) {
         let Some(record) = self.state.files.get(&id) else { return };
-        let record = FileRecord { since: self.at.clock, ..record.clone() };
+        let next_stage = |stage| FileRecord { stage, since: self.at.clock, ..record.clone() };
+
         let after = match (action, record.stage) {
-            (FileAction::Store(content), FileStage::Slot) => Some(FileRecord { stage: FileStage::Stored(content), ..record }),
-            (FileAction::End, FileStage::Slot | FileStage::Stored(_)) => {
-                Some(FileRecord { stage: FileStage::Ended, size: 0, name: Arc::default(), media_type: Arc::default(), ..record })
-            }
+            (FileAction::Store(content), FileStage::Slot) => Some(next_stage(FileStage::Stored(content))),
+            (FileAction::Trash, _) => return self.trash_file(id, TrashCause::Deleted),
+            (FileAction::Restore, _) if record.trashed.is_some() => Some(FileRecord { trashed: None, ..record.clone() }),
+            (FileAction::End, FileStage::Slot | FileStage::Stored(_)) => Some(FileRecord {
+                size: 0,
+                name: Arc::default(),
+                media_type: Arc::default(),
+                links: None,
+                trashed: None,
+                ..next_stage(FileStage::Ended)
+            }),
             (FileAction::Forget, FileStage::Ended) => None,
             _ => return,
         };
         self.push(AccountStep::File(id, after));
+    }
+
+    /// A file that is in the trash already keeps its deadline.
+    fn trash_file(&mut self, id: FileId, cause: TrashCause) {
+        let Some(record) = self.state.files.get(&id) else { return };
+        if !matches!(record.stage, FileStage::Stored(_)) {
+            return self.change_file(id, FileAction::End);
+        }
+
+        let trashed = match record.trashed {
+            Some(earlier) if earlier.cause >= cause => return,
+            Some(earlier) => TrashedFile { cause, ..earlier },
+            None => TrashedFile { since: self.at.clock, time: self.at.now, cause },
+        };
+        self.push(AccountStep::File(id, Some(FileRecord { trashed: Some(trashed), ..record.clone() })));
     }
 }

@@ -14,6 +14,9 @@ impl Decision {
         if let Content::Stanza(encoded) = content {
             return envelope.to.iter().for_each(|to| self.open_stanza(envelope, to, encoded));
         }
+        if let Content::FileLink(link) = content {
+            return self.follow_link(from, link);
+        }
         if self.is_from_deleted(envelope) && !matches!(content, Content::Unavailable(_)) {
             return;
         }
@@ -35,7 +38,7 @@ impl Decision {
             Content::Event { node, is_explicit, stanza } => {
                 pep::events::deliver(self, (&from.to_bare(), node), &to, *is_explicit, stanza)
             }
-            Content::Stanza(_) => {}
+            Content::Stanza(_) | Content::FileLink(_) => {}
         }
         for step in &mut self.steps[first..] {
             if let AccountStep::Send(sessions, ..) = step {

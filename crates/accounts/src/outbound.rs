@@ -78,6 +78,9 @@ impl Decision {
             return self.forward(session, to, &substitute, is_owed);
         }
         check_size(&encoded)?;
+        if let Stanza::Message(message) = stanza {
+            self.note_direct_links(&session.jid, to, message, &encoded);
+        }
         if to.to_bare() == session.jid.to_bare() {
             return self.inbound(&session.jid, to, stanza, &encoded);
         }

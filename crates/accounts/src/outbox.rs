@@ -9,6 +9,7 @@ use conclave_xmpp::{Encoded, Jid, Timestamp};
 use rpds::RedBlackTreeMapSync;
 
 use crate::AccountStep;
+use crate::files::{FileId, FileLink};
 use crate::shared_map::SharedMap;
 use crate::step::FIELD_BYTES;
 
@@ -53,6 +54,8 @@ pub enum Content {
     Blocked,
     /// The receiver has blocked the sender, a session that it saw. It gets an unavailable presence. Since feature level 15.
     Withdrawn,
+    /// A message links a file of the receiving shard, or no longer does. The envelope has no receivers. Since feature level 22.
+    FileLink(FileLink),
     /// Asks for the last items of these PEP nodes, one name a line.
     ItemProbe(Arc<str>),
     /// A notification from a PEP node.
@@ -73,6 +76,7 @@ impl Envelope {
             Content::Stanza(stanza) | Content::Presence(stanza) | Content::Unavailable(stanza) => stanza.rest.len(),
             Content::Event { node, stanza, .. } => node.len() + stanza.rest.len(),
             Content::ItemProbe(nodes) => nodes.len(),
+            Content::FileLink(_) => size_of::<FileId>() + FIELD_BYTES,
             Content::Probe | Content::TeamProbe | Content::Blocked | Content::Withdrawn => 0,
         };
         content

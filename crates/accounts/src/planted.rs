@@ -25,6 +25,8 @@ switch::bugs! {
         ForgedIdKept = "forged-id-kept",
         /// Planted bug: a file is shown inline with any type that its uploader gave.
         FileRunsAsPage = "file-runs-as-page",
+        /// Planted bug: the file of a retracted message is still served.
+        RetractedFileServed = "retracted-file-served",
         /// Planted bug: a lagging replica deletes the files whose slots it has yet to apply.
         FileSweptEarly = "file-swept-early",
         /// Planted bug: one archived message in eight reaches no session, and the sessions go on.

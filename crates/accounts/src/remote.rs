@@ -223,7 +223,7 @@ impl Decision {
             // The other server asks the client for its caps, and sends the items by itself.
             Content::ItemProbe(_) => return,
             // XMPP has no stanza for these.
-            Content::TeamProbe | Content::Blocked | Content::Withdrawn => return,
+            Content::TeamProbe | Content::Blocked | Content::Withdrawn | Content::FileLink(_) => return,
         };
         envelope.to.iter().for_each(|to| self.send(from_ref(gateway), Delivery::Refusable(to.clone()), &stanza));
     }

@@ -124,6 +124,10 @@ impl AccountStep {
                     },
                 ) => probe.bytes() + probe.to.len() * ANSWER_BYTES,
                 AccountStep::Post(_, envelope) => envelope.bytes(),
+                AccountStep::File(_, Some(record)) => {
+                    let links = record.links.as_deref().map_or(0, size_of_val);
+                    record.owner.as_str().len() + record.name.len() + record.media_type.len() + links
+                }
                 AccountStep::State(.., state) => state.bytes(),
                 AccountStep::Seat(session, change) => session.jid.as_str().len() + change.bytes(),
                 AccountStep::Pending(account, _) => account.as_str().len(),

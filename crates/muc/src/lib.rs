@@ -91,7 +91,7 @@ pub use features::room_tombstone::{KeptArchive, RoomTombstone};
 pub use features::slow_mode::SlowedSender;
 pub use features::teams::{MemberUpdate, RoomTeams};
 pub use features::timed::Muted;
-pub use features::{trimming, versions};
+pub use features::{file_links, trimming, versions};
 pub use lazy_queue::{LazyQueue, QueueItem};
 pub use letter::Letter;
 pub use listing::{HiddenRooms, Listing, ListingDetails, RoomOrder, RoomPage, RoomQuery, WordPlaces};

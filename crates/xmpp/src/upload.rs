@@ -8,6 +8,9 @@ pub const NAMESPACE: &str = "urn:xmpp:http:upload:0";
 /// What precedes the domain of the accounts in the service's address.
 pub const PREFIX: &str = "upload.";
 
+/// What precedes the id in the link of a file.
+pub const LINK_MARK: &str = "/files/";
+
 /// The settings for uploads.
 #[derive(Clone, Debug, Default)]
 pub struct UploadTerms {

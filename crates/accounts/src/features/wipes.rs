@@ -14,9 +14,12 @@ use conclave_xmpp::{BareJid, Feature, Jid, Message, StanzaError, Timestamp};
 
 use super::messages::must_arrive;
 use super::pending::PendingChange;
+use crate::files::FileLink;
 use crate::planted::{self, Bug};
 use crate::{AccountStep, DataChange, Decision};
 pub use revision::WipeKey;
+pub(crate) use revision::{conversation, digest};
+use search::Linking;
 pub use search::{FoundMessage, WipeSearch, WipesFound};
 pub use tombstone::{blank_tombstone, is_tombstone};
 
@@ -108,9 +111,20 @@ impl Decision {
             self.push(AccountStep::Pending(account.clone(), removal));
         }
 
+        if let Some(Linking { sender, links }) = &found.linking {
+            links.iter().for_each(|link| self.unlink(sender, *link));
+        }
+
         // The account may have been erased during the search.
         if let Some(tombstone) = found.tombstone.as_ref().filter(|tombstone| Some(tombstone.archive) == data.archive) {
             self.push(AccountStep::Wipe(Box::new(tombstone.clone())));
+        }
+    }
+
+    /// A wipe cannot be refused, so a full outbox does not stop it. The stored messages bound these envelopes.
+    fn unlink(&mut self, sender: &Jid, link: FileLink) {
+        if !self.at.directory.is_remote(sender) {
+            self.post_link(sender, self.at.directory.shard_of(&sender.to_bare()), link);
         }
     }
 

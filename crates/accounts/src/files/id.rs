@@ -1,12 +1,17 @@
 //! The id of a file is its only protection. It tells nothing of the uploader, and a guessed id reaches no home.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use conclave_xmpp::keyed_hash;
+use conclave_xmpp::upload::LINK_MARK;
 
 const RANDOM_BYTES: usize = 16;
 const SHARD_END: usize = RANDOM_BYTES + 2;
 const ID_BYTES: usize = SHARD_END + 4;
+
+/// How many links of one message count. Their changes must fit into a log entry.
+const LINKED_MAX: usize = 100;
 
 /// Unpredictable bytes, the masked number of the shard, and check bytes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
@@ -30,6 +35,23 @@ impl FileId {
         let shard = u16::from_str_radix(text.get(2 * RANDOM_BYTES..2 * SHARD_END)?, 16).ok()? ^ mask(key, &random);
         let id = FileId::new(key, random, shard);
         is_same_secret(key, text, &id.to_string()).then_some((id, shard))
+    }
+
+    /// What looks like the id of a file in the links of a message. Any host counts, because `files_url` can change.
+    pub fn linked_in(xml: &[u8]) -> BTreeSet<FileId> {
+        let parse = |mark: usize| {
+            let mut id = FileId::default();
+            let digits = xml[mark + LINK_MARK.len()..].get(..2 * ID_BYTES)?;
+            hex::decode_to_slice(digits, &mut id.0).ok().map(|()| id)
+        };
+
+        // Clients write each link twice: in the body, and as out-of-band data.
+        memchr::memmem::find_iter(xml, LINK_MARK).filter_map(parse).take(2 * LINKED_MAX).collect()
+    }
+
+    /// The shard of the file; `None` unless the id was made with this key.
+    pub fn shard(&self, key: &[u8; 32]) -> Option<u16> {
+        FileId::in_path(key, &format!("{self}/")).map(|(_, shard)| shard)
     }
 
     /// The header `Authorization` of the upload.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use conclave_xmpp::BareJid;
 use rpds::{ListSync, RedBlackTreeMapSync, RedBlackTreeSetSync};
 
-use super::{FileContent, FileId, FileRecord, FileStage, LogPosition, SLOT_MS};
+use super::{FileContent, FileId, FileRecord, FileStage, LogPosition, SLOT_MS, TrashedFile};
 use crate::planted::{self, Bug};
 
 /// How many changes the records remember. Each time that these are forgotten, comparisons visit all records once.
@@ -19,6 +19,9 @@ pub struct FileRecords {
     slots: ByAge,
     stored: ByAge,
     ended: ByAge,
+    /// The stored files that are in the trash, by their time there and by their slots.
+    trash_by_age: ByAge,
+    trash_by_slot: RedBlackTreeSetSync<LogPosition>,
     usage: RedBlackTreeMapSync<BareJid, Usage>,
     recent: RecentChanges,
 }
@@ -81,11 +84,25 @@ impl FileRecords {
         files.filter_map(|(_, id)| Some((*id, self.get(id)?)))
     }
 
+    /// The files in the trash, the oldest there first, each with the time of its arrival on the shard clock.
+    pub fn trashed_by_age(&self) -> impl Iterator<Item = (u64, FileId)> {
+        self.trash_by_age.iter().copied()
+    }
+
+    /// The files in the trash in the order of their slots, from the slot `first` on.
+    pub fn trashed_from(&self, first: LogPosition) -> impl Iterator<Item = (FileId, &FileRecord)> {
+        let ids = self.trash_by_slot.range(first..).filter_map(|slot| self.by_slot.get(slot));
+        ids.filter_map(|id| Some((*id, self.get(id)?)))
+    }
+
     /// Dates all files `ms` later, but not after `clock`.
     pub fn make_younger(&mut self, ms: u64, clock: u64) {
         let before = self.clone();
+        let younger = |since: u64| since.saturating_add(ms).min(clock);
+
         for (id, record) in before.stored_until(Some(clock)) {
-            self.set(id, Some(FileRecord { since: record.since.saturating_add(ms).min(clock), ..record.clone() }));
+            let trashed = record.trashed.map(|trashed| TrashedFile { since: younger(trashed.since), ..trashed });
+            self.set(id, Some(FileRecord { since: younger(record.since), trashed, ..record.clone() }));
         }
     }
 
@@ -146,6 +163,11 @@ impl FileRecords {
         self.usage.insert_mut(record.owner.clone(), Usage { files: files + 1, bytes: bytes + record.size });
         self.by_age(record.stage).insert_mut((record.since, id));
         self.by_slot.insert_mut(record.slot, id);
+        if let Some(trashed) = record.trashed {
+            debug_assert!(matches!(record.stage, FileStage::Stored(_)), "only a stored file waits in the trash");
+            self.trash_by_age.insert_mut((trashed.since, id));
+            self.trash_by_slot.insert_mut(record.slot);
+        }
         self.by_id.insert_mut(id, record);
 
         debug_assert_eq!(
@@ -164,6 +186,10 @@ impl FileRecords {
         }
         self.by_age(record.stage).remove_mut(&(record.since, id));
         self.by_slot.remove_mut(&record.slot);
+        if let Some(trashed) = record.trashed {
+            self.trash_by_age.remove_mut(&(trashed.since, id));
+            self.trash_by_slot.remove_mut(&record.slot);
+        }
         self.by_id.remove_mut(&id);
     }
 
@@ -196,6 +222,8 @@ mod tests {
             name: "a".into(),
             media_type: "".into(),
             login_version: 0,
+            links: None,
+            trashed: None,
         };
         records.set(id, Some(record).filter(|_| size > 0));
     }

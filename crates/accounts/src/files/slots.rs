@@ -1,9 +1,10 @@
 //! The request for a slot (XEP-0363 §4), and its errors (§6).
 
 use std::num::IntErrorKind;
+use std::sync::Arc;
 
 use conclave_xmpp::upload::{NAMESPACE, UploadTerms};
-use conclave_xmpp::{BareJid, Condition, Element, Encoded, Iq, Limit, Session, StanzaError};
+use conclave_xmpp::{BareJid, Condition, Element, Encoded, Feature, Iq, Limit, Session, StanzaError};
 
 use super::records::Usage;
 use super::{FileId, FileRecord, FileStage};
@@ -50,6 +51,8 @@ impl Decision {
             media_type: media_type(request)?.into(),
             stage: FileStage::Slot,
             since: self.at.clock,
+            links: self.has(Feature::FileTrash).then(Arc::default),
+            trashed: None,
         };
         check_quotas(self.state.files.usage(&record.owner), record.size, terms)?;
         self.check_disk()?;

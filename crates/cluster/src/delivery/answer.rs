@@ -10,7 +10,7 @@ use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, Session, Timestamp};
 
 use super::teams::TeamProgress;
-use super::trash::TrashAnswer;
+use super::trash::{TrashAnswer, TrashedFileLine};
 use crate::feed::ShardPage;
 use crate::gateway::gaps;
 use crate::gateway::takeover::RemotePage;
@@ -101,6 +101,8 @@ pub enum Verdict {
     Heard(u64),
     /// The record of a file after the request, if there is one.
     File(Option<Box<FileRecord>>),
+    /// Files in the trash.
+    TrashedFiles(Vec<TrashedFileLine>),
     /// Each shard that has yet to confirm envelopes, with the number of the last one.
     Unconfirmed(Vec<(u16, u64)>),
     /// A page of an account's export.

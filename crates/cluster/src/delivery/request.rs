@@ -17,7 +17,7 @@ use conclave_xmpp::{BareJid, Element, Fragment, FullJid, Jid, Presence, Presence
 
 use super::room_list::WhichRooms;
 use super::teams::TeamQuery;
-use super::trash::TrashRequest;
+use super::trash::{TrashRequest, WantedFiles};
 use crate::feed::FeedQuery;
 
 /// A numbered request of a session. The home recognises a retry by its session and number.
@@ -86,6 +86,8 @@ pub enum RequestKind {
     Resume(Resume),
     /// Reads or changes the record of a file. Since feature level 12.
     File(FileId, FileAction),
+    /// Lists the files in the trash. Since feature level 22.
+    TrashedFiles(WantedFiles),
     /// A session's stanza to its own account or to another user, at the shard of its own account. Or its query to any account, at
     /// the shard of that account. Since feature level 10, like the following kinds.
     AccountStanza(Stanza),
@@ -194,6 +196,7 @@ impl RequestKind {
             | RequestKind::FastTokens(_)
             | RequestKind::Resume(_)
             | RequestKind::File(..)
+            | RequestKind::TrashedFiles(_)
             | RequestKind::Envelopes(..)
             | RequestKind::Untaken(..)
             | RequestKind::Push(_)

@@ -1,5 +1,6 @@
 //! What an administrator asks of a shard's trash, and the home's answer.
 
+use conclave_accounts::files::{FileId, FileRecord, LogPosition};
 use conclave_xmpp::BareJid;
 
 use crate::shard::trash::RoomEnd;
@@ -68,5 +69,28 @@ pub struct TrashLine {
     /// The id of its archive.
     pub archive: Option<u64>,
     /// How long it stays at least, unless a disk or the trash is full.
+    pub left_ms: u64,
+}
+
+/// How many files one answer lists: a page of the trash, and one that shows whether it has more.
+pub const FILE_LINES_MAX: usize = 101;
+
+/// Asks for the files in the trash of a shard, in the order of their slots.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct WantedFiles {
+    /// The lowest slot.
+    pub first: LogPosition,
+    /// Only the files of this name.
+    pub name: Option<String>,
+}
+
+/// A file in the trash.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct TrashedFileLine {
+    /// Its id.
+    pub id: FileId,
+    /// Its record, without the links.
+    pub record: FileRecord,
+    /// How long it stays, at the least.
     pub left_ms: u64,
 }

@@ -3,11 +3,13 @@
 use conclave_muc::Context;
 use conclave_xmpp::Feature;
 
+use super::accounts::Accounts;
 use super::accounts::files::{component_slot_request, slot_request};
 use super::accounts::queries::Query;
 use super::answers::Asking;
 use super::context::HomeContext;
 use super::lookups::Found;
+use super::rooms::ToRoom;
 use super::rooms::parked_sessions::says_parked;
 use super::{Parts, full_disk};
 use crate::delivery::answer::Verdict;
@@ -71,7 +73,7 @@ impl Parts {
             RequestKind::Room(_, stanza) if says_parked(stanza) => self.rooms.note_parked(home, asking),
             RequestKind::Room(room, stanza) => match self.rooms.account_asked(home, room, stanza, &request.session, context) {
                 Some(account) => home.tell(asking, Verdict::AskAccount(account)),
-                None => self.rooms.ask_room(home, room, stanza, found, asking, context),
+                None => self.rooms.ask_room(home, &mut self.accounts, ToRoom { room, stanza, found }, asking, context),
             },
             RequestKind::Unread(asked) => self.rooms.count_unread(home, asked, asking, context),
             RequestKind::LeaveRooms(presence) => self.rooms.leave_all(home, presence, asking, context),
@@ -95,6 +97,7 @@ impl Parts {
                 None => self.accounts.ask_accounts(home, stanza, asking, context),
             },
             RequestKind::File(id, action) => self.accounts.ask_file(home, *id, *action, asking, context),
+            RequestKind::TrashedFiles(wanted) => Accounts::list_trashed_files(home, wanted, asking),
             RequestKind::Trash(request) => self.rooms.ask_trash(home, request, asking),
             RequestKind::Remote(remote) => match component_slot_request(remote, &context.service) {
                 Some(iq) => self.accounts.ask_component_slot(home, iq, asking, context),

@@ -35,6 +35,7 @@ use member_wakes::MemberWakes;
 use offline_copies::CopyPauses;
 use privilege_uses::PrivilegeUses;
 use questions::RelayedIqs;
+pub(super) use requests::ToRoom;
 use shared_whispers::SharedWhispers;
 use trash::TrashUpkeep;
 use trimming::TrimChecks;

@@ -12,6 +12,7 @@ use conclave_xmpp::{BareJid, Fragment, ns};
 use super::{ArchivedMessage, LOOKED_AT_MAX, MessageSource, Wanted, place_of};
 use crate::change::Retracted;
 use crate::effect::GroupchatMessage;
+use crate::features::file_links::may_link;
 use crate::message_view::is_tombstone;
 
 /// How many of the newest messages a search by a client-assigned id reads first. It goes further only if these lack the id.
@@ -57,8 +58,8 @@ pub struct Revision {
     pub(crate) is_wiped: bool,
     /// Whether this message retracts another one.
     pub(crate) is_retraction: bool,
-    /// The message's content, if it may mention somebody.
-    pub(crate) mentioning: Option<Fragment>,
+    /// The message's content, if it may mention somebody or link a file.
+    pub(crate) content: Option<Fragment>,
 }
 
 /// Finds the revisions of a message in [both archives](super::both_archives) of its room. The search includes messages that a
@@ -90,8 +91,7 @@ pub fn look_up<S: MessageSource<Record = ArchivedMessage>>(lookup: &Lookup, sour
     for revision in &mut found {
         let id = &revision.message.stanza_id;
         let kept = message_at(id, sources)?;
-        revision.mentioning =
-            kept.filter(|kept| kept.message.stanza_id == *id).and_then(|kept| Revision::of(&kept.message).mentioning);
+        revision.content = kept.filter(|kept| kept.message.stanza_id == *id).and_then(|kept| Revision::of(&kept.message).content);
     }
     Ok(LookedUp::Found(found))
 }
@@ -107,7 +107,7 @@ fn collect<S: MessageSource<Record = ArchivedMessage>>(
     let mut note = |kept: &ArchivedMessage| {
         if sender.is_some() && kept.message.occupant_id == *sender {
             // The search holds thousands of revisions, so it reads the contents again for the few that it finds.
-            all.push(Revision { mentioning: None, ..Revision::of(&kept.message) });
+            all.push(Revision { content: None, ..Revision::of(&kept.message) });
         }
     };
 
@@ -175,7 +175,7 @@ impl Revision {
             corrects: id_of("replace", ns::CORRECT),
             is_wiped: is_tombstone(&message.content),
             is_retraction: has("retract", ns::RETRACT) || has("apply-to", ns::FASTEN),
-            mentioning: has("reference", ns::REFERENCE).then(|| message.content.clone()),
+            content: (has("reference", ns::REFERENCE) || may_link(&message.content)).then(|| message.content.clone()),
         }
     }
 

@@ -37,6 +37,7 @@
 //! | XEP-0313 §6.1.2 | who may read messages without joining | `access` |
 //! | XEP-0313 §3.2 | how long the archive keeps messages | `retention` |
 //! | XEP-0424, 0425 | retracting messages | `retraction`, `correction` |
+//! | XEP-0363 | the messages that link files | `file_links` |
 //! | none | erasure by a room's own limits | `trimming` |
 //! | none | timed bans and mutes | `timed`, `account_mute` |
 //! | none | the moderation log | `audit` |
@@ -85,6 +86,7 @@ pub(crate) mod detached_sessions;
 pub(crate) mod disco;
 mod domain_members;
 pub(crate) mod entry_rules;
+pub mod file_links;
 pub(crate) mod guard;
 pub(crate) mod guests;
 pub(crate) mod hat_commands;

@@ -36,7 +36,7 @@ pub(crate) fn check_not_forged(stanza: &MessageStanza) -> Result<(), Refusal> {
 }
 
 /// The message with this stanza id, if it is in the room's history or has set the current subject.
-fn shown<'a>(existing: &'a RoomState, id: &str) -> Option<&'a Arc<GroupchatMessage>> {
+pub(super) fn shown<'a>(existing: &'a RoomState, id: &str) -> Option<&'a Arc<GroupchatMessage>> {
     let subject = existing.subject.as_ref().map(|subject| &subject.message);
     existing.history.iter().chain(subject).find(|message| message.stanza_id == id)
 }
@@ -155,7 +155,7 @@ fn to_wipe(room: &BareJid, existing: &RoomState, revisions: Vec<Revision>, conte
     let mut told = BTreeSet::new();
     let to_log = |revision: Revision| {
         let id_digests = correction::id_digests(existing, &revision, context);
-        let content = revision.mentioning.filter(|_| context.service.has(Feature::LastingRetractions));
+        let content = revision.content.filter(|_| context.service.has(Feature::LastingRetractions));
         let mut mentioned = content.map(|content| mention::receivers(room, existing, &content)).unwrap_or_default();
         mentioned.retain(|member| told.len() < MENTIONED_MAX && told.insert(member.clone()));
         Retracted { mentioned, id_digests, ..revision.message }

@@ -9,9 +9,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use conclave_accounts::files::{FileAction, FileId, FileRecord, FileStage, Transfer};
+use conclave_accounts::files::{FileAction, FileId, FileRecord, FileStage, LogPosition, Transfer};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::delivery::trash::{TrashedFileLine, WantedFiles};
 use conclave_files::Blob;
 use futures_util::{StreamExt, stream};
 use tokio::sync::Semaphore;
@@ -42,6 +43,8 @@ const FORGET_EVERY: Duration = Duration::from_secs(1);
 const FORGET_PER_SHARD: usize = 256;
 const FORGET_AT_ONCE: usize = 8;
 
+const UNREACHABLE: TransferError = TransferError::Unavailable("the nodes with the file's record cannot be reached");
+
 pub struct Transfers {
     pub files: Arc<Files>,
     hub: Arc<Hub>,
@@ -69,6 +72,13 @@ pub enum TransferError {
     Full,
     #[error("{0}; try again")]
     Unavailable(&'static str),
+}
+
+/// Names a file in the trash. Unlike the file's id, this is no secret.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct TrashPlace {
+    pub shard: u16,
+    pub slot: LogPosition,
 }
 
 /// A file that can be downloaded.
@@ -99,7 +109,7 @@ impl Transfers {
     /// Looks a file up. Here and below, `path` is `<id>/<name>`.
     pub async fn find(&self, path: &str) -> Result<StoredFile, TransferError> {
         let (id, shard) = self.locate(path)?;
-        let record = self.look_up(id, shard).await?.ok_or(TransferError::Absent)?;
+        let record = self.look_up(id, shard).await?.filter(FileRecord::is_in_use).ok_or(TransferError::Absent)?;
         let FileStage::Stored(content) = record.stage else { return Err(TransferError::Absent) };
         let deletion = self.files.cluster.meta().borrow().accounts().trashed(&record.owner);
         if deletion.is_some_and(|deletion| deletion.erases_files) {
@@ -138,14 +148,35 @@ impl Transfers {
         found.filter(|record| record.stage != FileStage::Ended).ok_or(TransferError::Absent)
     }
 
+    /// Puts a file into the trash, or ends a slot. Returns its former record, and the place of a file that waits.
+    pub async fn trash(&self, path: &str) -> Result<(FileRecord, Option<TrashPlace>), TransferError> {
+        let (id, shard) = self.locate(path)?;
+        let found = self.ask(id, shard, FileAction::Find).await?;
+
+        // An expired file is not found, but a longer period could still bring it back.
+        self.ask(id, shard, FileAction::Trash).await?;
+        let found = found.filter(|record| record.stage != FileStage::Ended).ok_or(TransferError::Absent)?;
+
+        let place = (found.stage != FileStage::Slot).then_some(TrashPlace { shard, slot: found.slot });
+        Ok((found, place))
+    }
+
     /// Ends a file or a slot, and returns its last record.
-    pub async fn delete(&self, path: &str) -> Result<FileRecord, TransferError> {
+    pub async fn erase(&self, path: &str) -> Result<FileRecord, TransferError> {
         let (id, shard) = self.locate(path)?;
         let found = self.ask(id, shard, FileAction::Find).await?;
 
         // An expired file is not found, but may still wait for its erasure.
         self.ask(id, shard, FileAction::End).await?;
         found.filter(|record| record.stage != FileStage::Ended).ok_or(TransferError::Absent)
+    }
+
+    /// The first files in the trash of a shard that `wanted` describes.
+    pub async fn trashed(&self, shard: u16, wanted: WantedFiles) -> Result<Vec<TrashedFileLine>, TransferError> {
+        match timeout(ANSWER_MAX, self.hub.ask_own(shard, RequestKind::TrashedFiles(wanted))).await {
+            Ok(Ok(Some(Verdict::TrashedFiles(lines)))) => Ok(lines),
+            _ => Err(UNREACHABLE),
+        }
     }
 
     /// Removes the ended records of the homes on this node, for as long as it runs.
@@ -188,14 +219,15 @@ impl Transfers {
         self.ask(id, shard, FileAction::Find).await
     }
 
-    async fn ask(&self, id: FileId, shard: u16, action: FileAction) -> Result<Option<FileRecord>, TransferError> {
+    /// Carries out `action`, and returns the record after it.
+    pub async fn ask(&self, id: FileId, shard: u16, action: FileAction) -> Result<Option<FileRecord>, TransferError> {
         let asked = async {
             let _turn = self.requests.acquire().await;
             self.hub.ask_own(shard, RequestKind::File(id, action)).await
         };
         match timeout(ANSWER_MAX, asked).await {
             Ok(Ok(Some(Verdict::File(record)))) => Ok(record.map(|record| *record)),
-            _ => Err(TransferError::Unavailable("the nodes with the file's record cannot be reached")),
+            _ => Err(UNREACHABLE),
         }
     }
 

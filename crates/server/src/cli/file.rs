@@ -8,7 +8,7 @@ use crate::args::NodeArgs;
 
 #[derive(Subcommand, Debug)]
 pub enum FileCommand {
-    /// Delete a file on all nodes, and print who uploaded it
+    /// Put a file into the trash, and print who uploaded it
     Delete(FileDelete),
 }
 

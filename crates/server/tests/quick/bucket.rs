@@ -42,7 +42,7 @@ fn a_deleted_file_leaves_the_bucket_and_the_quota() {
     let mut client = uploader(&node);
     let [deleted, kept] = [(); 2].map(|()| client.upload(web(&node), b"note"));
 
-    CONCLAVE.run(&node.dir, &["file", "delete", &deleted.url]).success();
+    CONCLAVE.run(&node.dir, &["file", "delete", &deleted.url, "--now"]).success();
     within(STEP_LIMIT, "the deletion of the object", || (bucket.state().objects.len() == 1).then_some(()));
     within(STEP_LIMIT, "a free slot", || client.slot(1, "").ok());
     kept.get(web(&node)).has(b"note");
@@ -61,12 +61,12 @@ fn a_restored_cluster_deletes_no_object_until_it_is_allowed_to() {
     CONCLAVE.run(&trial_dir.path().join("data"), &["backup", "restore", &backup]).success();
     let trial = serve(trial_dir.path(), &bucket.settings(trial_dir.path()), &[]);
     trial.admin().succeeds("cluster status", "files_s3_deletes");
-    trial.admin().run(&format!("file delete {}", shared.url)).success();
+    trial.admin().run(&format!("file delete --now {}", shared.url)).success();
 
     // Both clusters look for ended files at the same moments, so the trial has had its turn afterwards.
     for slot in [own, client.upload(web(&node), b"note")] {
         let count = bucket.state().objects.len();
-        node.admin().run(&format!("file delete {}", slot.url)).success();
+        node.admin().run(&format!("file delete --now {}", slot.url)).success();
         within(STEP_LIMIT, "the deletion of the object", || (bucket.state().objects.len() < count).then_some(()));
     }
     shared.get(web(&node)).has(b"note");

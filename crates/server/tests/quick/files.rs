@@ -4,7 +4,7 @@ use std::io::Write;
 use std::net::Shutdown;
 
 use conclave_testkit::net::talk;
-use conclave_testkit::{STEP_LIMIT, within};
+use conclave_testkit::{STEP_LIMIT, between, within};
 
 use crate::common::CONCLAVE;
 use crate::common::files::{Response, Slot, bytes, connect, on_disk, serve, uploader, web};
@@ -58,13 +58,22 @@ fn a_file_is_served_as_its_record_says_until_it_is_deleted() {
     }
 
     let delete = |url: &str| CONCLAVE.run(&node.dir, &["file", "delete", url]);
-    assert_eq!(delete(&slot.url).success(), "deleted \"my café\" (600000 bytes) of user@localhost\n");
+    let deleted = delete(&slot.url).success();
+    assert!(deleted.starts_with("deleted \"my café\" (600000 bytes) of user@localhost\n"), "{deleted}");
     slot.get(web).is(404, "no such file");
     slot.put(web, &picture).is(409, "was deleted");
+
+    let id = between(&deleted, "`conclave trash undo ", "`");
+    assert!(node.admin().run("trash list").success().contains(&id));
+    node.admin().succeeds(&format!("trash undo {id}"), "its link works again");
+    slot.get(web).has(&picture);
+
+    delete(&slot.url).success();
+    node.admin().succeeds(&format!("trash erase {id}"), "is erased");
     assert!(delete(&slot.url).failure().contains("no such file") && delete("picture").failure().contains("/files/ID/NAME"));
     CONCLAVE.run(&node.dir, &["settings", "set", "files_url", ""]).success();
     within(STEP_LIMIT, "the end of uploads", || client.slot(1, "").err());
-    CONCLAVE.run(&node.dir, &["user", "del", "user"]).success();
+    CONCLAVE.run(&node.dir, &["user", "del", "user", "--now", "--erase-files"]).success();
     within(STEP_LIMIT, "the deletion of the bytes", || on_disk(&node.dir).is_empty().then_some(()));
 }
 

@@ -48,7 +48,7 @@ fn an_outage_stops_only_files(server: &DevServer, garage: &mut Garage) {
     garage.kill();
     Response::after(under_way, &picture).is(503, "cannot be reached");
     old.get(web).is(503, "cannot be reached");
-    server.dev.on(1, &["file", "delete", &old.url]);
+    server.dev.on(1, &["file", "delete", &old.url, "--now"]);
     [&old, &new].into_iter().for_each(|slot| _ = slot.get(web).is(404, ""));
     Bystanders::of(server).still_chat();
     let said = server.dev.said();

@@ -148,7 +148,7 @@ fn a_failed_deletion_is_retried() {
     let slot = uploader(&node).upload(web(&node), b"picture");
 
     disk.order(&Orders::fail("unlink@files/0/:1:EIO")).unwrap();
-    CONCLAVE.run(&node.dir, &["file", "delete", &slot.url]).success();
+    CONCLAVE.run(&node.dir, &["file", "delete", &slot.url, "--now"]).success();
     within(STEP_LIMIT, "further attempts", || (disk.failed().unwrap() >= 3).then_some(()));
 
     disk.order(&Orders::default()).unwrap();

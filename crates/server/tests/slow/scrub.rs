@@ -72,7 +72,7 @@ fn verify_repairs_what_it_can_and_fails_on_the_rest() {
     let (is_verified, said) = cluster.run(1, "cluster verify --timeout 90").outcome();
     assert!(!is_verified && said.contains("no replica has 1 of the uploaded files"), "{said}");
 
-    CONCLAVE.run(&cluster[1].data, &["file", "delete", &between(&said, "`conclave file delete ", "`")]).success();
+    CONCLAVE.run(&cluster[1].data, &["file", "delete", &between(&said, "`conclave file delete ", " --now`"), "--now"]).success();
     within(CLUSTER_LIMIT, "the deletion", || cluster.all().all(|node| on_disk(&cluster[node].data).is_empty()).then_some(()));
     assert!(cluster.run(1, "cluster verify --slow --timeout 90").success().contains("found no damage"));
 }

@@ -146,9 +146,9 @@ impl Site {
         let name = self.fates.model.name(holder);
         let kind = self.fates.model.holders[holder].kind();
 
-        let is_it = |row: &Value, id: &str| match kind {
+        let is_it = |row: &Value| match kind {
             HolderKind::Group => row["kind"] == "group" && row["name"] == name.as_str(),
-            _ => id.strip_prefix("file-").is_some_and(|hex| name.contains(hex)),
+            _ => row["kind"] == "file" && name.rsplit('/').next() == row["name"].as_str(),
         };
 
         match kind {
@@ -156,7 +156,7 @@ impl Site {
             HolderKind::Account => Ok(account_jid(&name)),
             HolderKind::Group | HolderKind::File => {
                 let rows = self.rows("trash list", &[]).map_err(|finding| finding.text)?;
-                let id = rows.iter().find_map(|row| row["id"].as_str().filter(|id| is_it(row, id)));
+                let id = rows.iter().find(|row| is_it(row)).and_then(|row| row["id"].as_str());
                 id.map(str::to_owned).ok_or_else(|| "`trash list` lacks it".to_owned())
             }
         }

@@ -115,12 +115,12 @@ impl<'a> Line<'a> {
 }
 
 /// See [`WipeKey::conversation`].
-pub(super) fn conversation(from: &Jid, to: &Jid) -> u64 {
+pub(crate) fn conversation(from: &Jid, to: &Jid) -> u64 {
     digest(from.to_bare_with_a_labels().as_str(), to.to_bare_with_a_labels().as_str())
 }
 
 /// XML has no NUL, so two different pairs have different inputs.
-fn digest(first: &str, second: &str) -> u64 {
+pub(crate) fn digest(first: &str, second: &str) -> u64 {
     let hash = Sha256::new().chain_update(first).chain_update([0]).chain_update(second).finalize();
     hash.iter().take(8).fold(0, |number, byte| number << 8 | u64::from(*byte))
 }

@@ -12,6 +12,7 @@ use super::tombstone::{is_tombstone, tombstone};
 use super::{DueWipe, Undelivered, WipeKey, WipeTarget};
 use crate::features::messages::{parse, stored_message};
 use crate::features::pending::Fallback;
+use crate::files::{FileId, FileLink, LinkChange, MessageKey};
 use crate::{AccountData, Serial};
 
 /// How far back a search goes: as far as a client's query for one chat.
@@ -56,6 +57,14 @@ pub struct FoundMessage {
     pub(super) index: u64,
     /// `None` if the archive does not have the message.
     pub(super) tombstone: Option<AccountMessage>,
+    pub(super) linking: Option<Linking>,
+}
+
+/// The files that a message to wipe links.
+#[derive(Clone, PartialEq, Debug)]
+pub(super) struct Linking {
+    pub sender: Jid,
+    pub links: Vec<FileLink>,
 }
 
 /// A mark that a search has served.
@@ -74,6 +83,26 @@ struct Filed {
     from: Jid,
     to: Jid,
     message: Message,
+}
+
+impl Filed {
+    fn of(record: &AccountMessage) -> Option<Filed> {
+        let message = parse(&record.stanza, &record.to)?;
+        Some(Filed { index: record.index, time: record.time, from: record.from.clone(), to: record.to.clone(), message })
+    }
+
+    /// `None` if the message links no file.
+    fn linking(&self, due: &DueWipe) -> Option<Linking> {
+        let change = match due.target {
+            WipeTarget::Retracted { .. } => LinkChange::Retracted,
+            WipeTarget::Undelivered(_) => LinkChange::Moderated,
+        };
+
+        let message = MessageKey::direct(&self.from, &self.to, &self.message);
+        let files = FileId::linked_in(Fragment::of(&self.message.payloads).as_str().as_bytes());
+        let links = Vec::from_iter(files.into_iter().map(|file| FileLink { file, message, change }));
+        (!links.is_empty()).then(|| Linking { sender: self.from.clone(), links })
+    }
 }
 
 /// What a search has seen so far.
@@ -132,8 +161,13 @@ impl WipeSearch {
         let mut messages = Vec::new();
         for (index, due) in progress.found {
             let record = source.at(index).inspect_err(|_| has_failed = true).unwrap_or_default();
-            let tombstone = record.filter(|record| !is_tombstone(record)).and_then(|record| tombstone(record, due));
-            messages.push(FoundMessage { index, tombstone });
+            let record = record.filter(|record| !is_tombstone(record));
+
+            let linking = match &record {
+                Some(record) => Filed::of(record).and_then(|filed| filed.linking(due)),
+                None => unarchived.iter().find(|filed| filed.index == index).and_then(|filed| filed.linking(due)),
+            };
+            messages.push(FoundMessage { index, tombstone: record.and_then(|record| tombstone(record, due)), linking });
         }
 
         let settle =
@@ -260,15 +294,9 @@ impl<'a> Retracted<'a> {
 
     fn visit_record(&mut self, record: &AccountMessage) {
         if self.conversations.contains(&conversation(&record.from, &record.to))
-            && let Some(message) = parse(&record.stanza, &record.to)
+            && let Some(filed) = Filed::of(record)
         {
-            self.visit(&Filed {
-                index: record.index,
-                time: record.time,
-                from: record.from.clone(),
-                to: record.to.clone(),
-                message,
-            });
+            self.visit(&filed);
         }
     }
 

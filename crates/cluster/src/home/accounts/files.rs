@@ -7,6 +7,7 @@ use conclave_xmpp::{BareJid, Iq, Jid, Stanza, upload};
 
 use super::Accounts;
 use crate::delivery::answer::Verdict;
+use crate::delivery::trash::{FILE_LINES_MAX, TrashedFileLine, WantedFiles};
 use crate::erasure::Cutoffs;
 use crate::home::answers::Asking;
 use crate::home::context::HomeContext;
@@ -70,14 +71,29 @@ impl Accounts {
         home.tell(asking, Verdict::File(record.map(Box::new)));
     }
 
-    /// Ends unused slots, and the files that are older than `days` and may be erased.
+    /// Lists the files in the trash. The answer waits for the entries in flight.
+    pub fn list_trashed_files(home: &mut HomeContext, wanted: &WantedFiles, asking: Asking<'_>) {
+        let files = home.speculative_accounts().files.trashed_from(wanted.first);
+        let named = files.filter(|(_, record)| wanted.name.as_deref().is_none_or(|name| *record.name == *name));
+
+        let line = |(id, record): (FileId, &FileRecord)| {
+            let left_ms = home.shared.cutoffs.left_ms(ClockTime(record.trashed?.since), home.shared.clock);
+            Some(TrashedFileLine { id, record: FileRecord { links: None, ..record.clone() }, left_ms })
+        };
+        let lines = named.filter_map(line).take(FILE_LINES_MAX).collect();
+        home.tell(asking, Verdict::TrashedFiles(lines));
+    }
+
+    /// Ends unused slots, the files that are older than `days` and may be erased, and those whose time in the trash is over.
     pub fn expire_files(&mut self, home: &mut HomeContext, days: u32) {
         if home.serves() {
             let clock = home.shared.clock.0;
             let cutoffs = if planted::is(Bug::HiddenFilesEnded) { Cutoffs::IMMEDIATE } else { home.shared.cutoffs };
             let until = cutoffs.files(expired_until(clock, days).map(ClockTime)).map(|until| until.0);
 
-            let expired = home.speculative_accounts().files.expired(clock, until).take(ENDS_PER_TICK).collect();
+            let files = &home.speculative_accounts().files;
+            let due = files.trashed_by_age().take_while(|(since, _)| cutoffs.is_due(ClockTime(*since), ClockTime(clock)));
+            let expired = files.expired(clock, until).chain(due.map(|(_, id)| id)).take(ENDS_PER_TICK).collect();
             self.end_files(home, expired);
         }
     }

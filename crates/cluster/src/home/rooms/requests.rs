@@ -13,6 +13,7 @@ use super::trashed_messages::trashed_target;
 use super::{Rooms, budgets};
 use crate::delivery::answer::Verdict;
 use crate::delivery::request::Request;
+use crate::home::accounts::{Accounts, Decided, LinkNote};
 use crate::home::ahead::RequestId;
 use crate::home::answers::{Asking, origin};
 use crate::home::barrier::Unlogged;
@@ -26,6 +27,13 @@ use crate::shard::entry::ShardChange;
 use crate::unsaved::size;
 use crate::wire::log;
 
+/// A stanza to a room, and what the home has found out for it.
+pub(in crate::home) struct ToRoom<'a> {
+    pub room: &'a BareJid,
+    pub stanza: &'a Arc<Stanza>,
+    pub found: Found,
+}
+
 /// A stanza that its room has accepted, and that must still fit the budgets of its sender.
 struct Accepted<'a> {
     /// The speculative room that decided.
@@ -35,23 +43,24 @@ struct Accepted<'a> {
     /// The rooms of all shards, if the stanza creates one.
     counted: Option<(RoomCount, Claim)>,
     privilege: Option<PrivilegeUse>,
+    links: Vec<LinkNote>,
 }
 
 impl Rooms {
     pub fn ask_room(
         &mut self,
         home: &mut HomeContext,
-        room: &BareJid,
-        stanza: &Arc<Stanza>,
-        found: Found,
+        accounts: &mut Accounts,
+        sent: ToRoom<'_>,
         asking: Asking<'_>,
         context: &Context,
     ) {
         let Asking { request, at } = asking;
         if let Some(id) = trashed_target(request) {
-            return self.ask_trashed_room(home, (id, room), stanza, found, asking, context);
+            return self.ask_trashed_room(home, accounts, id, sent, asking, context);
         }
 
+        let ToRoom { room, stanza, found } = sent;
         let Found { revisions, counted, verdict } = found;
         if let Some(id) = bounced_iq(room, stanza, &request.session) {
             self.fail_bounced_iq(home, room, id);
@@ -109,8 +118,13 @@ impl Rooms {
             Ok(outcome) => match self.check_pace(&judged, outcome.if_allowed(), stanza, &asked, context) {
                 Ok(()) => {
                     let privilege = judged.privilege_used(&asked, &at_entry, &outcome);
-                    let accepted = Accepted { judged: &judged, stanza, outcome, counted, privilege };
-                    self.carry_out_within_budgets(home, accepted, asking, context)
+                    let looked_up = asked.revisions.as_ref();
+                    let decided =
+                        Decided { room: &judged, requester: &request.session.jid, stanza, outcome: &outcome, looked_up };
+                    let links = decided.link_notes(context);
+
+                    let accepted = Accepted { judged: &judged, stanza, outcome, counted, privilege, links };
+                    self.carry_out_within_budgets(home, accounts, accepted, asking, context)
                 }
                 Err(error) => self.refuse_pace(home, room, stanza, asking, &error),
             },
@@ -130,11 +144,12 @@ impl Rooms {
     fn carry_out_within_budgets(
         &mut self,
         home: &mut HomeContext,
+        accounts: &mut Accounts,
         accepted: Accepted<'_>,
         asking: Asking<'_>,
         context: &Context,
     ) {
-        let Accepted { judged, stanza, outcome, counted, privilege } = accepted;
+        let Accepted { judged, stanza, outcome, counted, privilege, links } = accepted;
         let room = judged.jid();
         let asker = asking.request.session.jid.to_bare();
         let (count, claim) = counted.unzip();
@@ -143,9 +158,10 @@ impl Rooms {
         match budgets::reserve(home.shard, judged, &outcome, count.as_ref(), &asker, &context.service) {
             Ok(reserved) => {
                 let bytes = size::of_outcome(&outcome);
-                let admitted =
-                    home.admit_write(asking, bytes, |home| self.carry_out(home, room, stanza, outcome, asking, context));
-                if let Err(error) = admitted {
+                let admitted = home.admit_write(asking, bytes, |home| {
+                    accounts.post_links(home, &links).map(|()| self.carry_out(home, room, stanza, outcome, asking, context))
+                });
+                if let Err(error) | Ok(Err(error)) = admitted {
                     return home.refuse(room, stanza, asking, &error);
                 }
 

@@ -1,16 +1,14 @@
 //! A purge searches and retracts in the rooms of the trash too. Otherwise an undo would bring the purged messages back.
 
-use std::sync::Arc;
-
 use conclave_muc::service_request::trash_id;
 use conclave_muc::{Change, Context, Effect, Outcome, RoomRequest};
-use conclave_xmpp::{BareJid, Condition, Stanza, StanzaError};
+use conclave_xmpp::{Condition, Stanza, StanzaError};
 
-use super::Rooms;
+use super::{Rooms, ToRoom};
 use crate::delivery::request::{Request, RequestKind};
+use crate::home::accounts::{Accounts, Decided};
 use crate::home::answers::Asking;
 use crate::home::context::HomeContext;
-use crate::home::lookups::Found;
 use crate::shard::entry::TrashChange;
 
 /// The id of the room in the trash to which the service has sent `request`. `None` for all other requests.
@@ -23,9 +21,9 @@ impl Rooms {
     pub(super) fn ask_trashed_room(
         &mut self,
         home: &mut HomeContext,
-        (id, jid): (u64, &BareJid),
-        stanza: &Arc<Stanza>,
-        found: Found,
+        accounts: &mut Accounts,
+        id: u64,
+        ToRoom { room: jid, stanza, found }: ToRoom<'_>,
         asking: Asking<'_>,
         context: &Context,
     ) {
@@ -38,7 +36,15 @@ impl Rooms {
         };
 
         let asked = RoomRequest { revisions: found.revisions, ..asking.request.as_room_request(asking.at, stanza.clone()) };
-        match room.clone().knowing(home.shard.sessions.generations()).decide(&asked, context) {
+        let room = room.clone().knowing(home.shard.sessions.generations());
+        let decided = room.decide(&asked, context);
+
+        let (requester, looked_up) = (&asked.session.jid, asked.revisions.as_ref());
+        let links =
+            decided.as_ref().map(|outcome| Decided { room: &room, requester, stanza, outcome, looked_up }.link_notes(context));
+        let links = links.unwrap_or_default();
+
+        match decided {
             Ok(Outcome::Archive(query)) => self.read(home, query, asking),
             Ok(Outcome::LookUp(lookup)) => {
                 home.look_up(lookup, asking, context);
@@ -46,6 +52,9 @@ impl Rooms {
             }
             Ok(Outcome::Send(effects)) => home.answer(jid, effects, asking),
             Ok(Outcome::Log(change @ Change::Retract(_))) if !self.trash.is_busy(home) => {
+                if let Err(error) = accounts.post_links(home, &links) {
+                    return home.refuse(jid, stanza, asking, &error);
+                }
                 self.trash.propose(home, TrashChange::Edit { id, room: jid.clone(), change: change.into() });
 
                 let Stanza::Iq(iq) = &**stanza else { return home.done(asking) };

@@ -34,6 +34,7 @@ pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
         Verdict::CaughtUp { upto, stanzas } => Some(To::CaughtUp(encode_caught_up(*upto, stanzas))),
         Verdict::Heard(number) => Some(To::Heard(*number)),
         Verdict::Unconfirmed(last) => Some(To::Unconfirmed(accounts::encode_last(last))),
+        Verdict::TrashedFiles(lines) => Some(To::TrashedFiles(file_records::encode_lines(lines))),
         Verdict::File(record) => Some(To::File(file_records::encode_answer(record.as_deref()))),
         Verdict::Exported(page) => Some(To::Exported(accounts::encode_export(page))),
         Verdict::RemoteSessions(page) => Some(To::RemoteSessions(encode_remote(page))),
@@ -103,6 +104,7 @@ pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
         Some(From::CaughtUp(caught_up)) => decode_caught_up(caught_up).unwrap_or(Verdict::Missed),
         Some(From::Heard(number)) => Verdict::Heard(number),
         Some(From::Unconfirmed(last)) => accounts::decode_last(last).map_or(Verdict::Unreadable, Verdict::Unconfirmed),
+        Some(From::TrashedFiles(lines)) => file_records::decode_lines(lines).map_or(Verdict::Unreadable, Verdict::TrashedFiles),
         Some(From::File(answer)) => file_records::decode_answer(answer),
         Some(From::Exported(page)) => accounts::decode_export(page).map_or(Verdict::Unreadable, Verdict::Exported),
         Some(From::RemoteSessions(page)) => {

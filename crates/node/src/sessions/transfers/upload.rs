@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use conclave_accounts::files::{FileAction, FileContent, FileId, FileStage, LogPosition, Transfer};
+use conclave_accounts::files::{FileAction, FileContent, FileId, FileRecord, FileStage, LogPosition, Transfer};
 use conclave_files::{Bucket, Draft};
 use conclave_xmpp::BareJid;
 use conclave_xmpp::access::Grant;
@@ -43,7 +43,7 @@ impl Transfers {
             return Err(TransferError::Forbidden);
         }
 
-        let record = self.look_up(id, shard).await?.filter(|record| record.stage != FileStage::Ended).ok_or(ENDED)?;
+        let record = self.look_up(id, shard).await?.filter(FileRecord::is_in_use).ok_or(ENDED)?;
         let owner = record.owner.clone();
         let login_version = record.login_version;
         self.check_uploader(&owner, login_version)?;

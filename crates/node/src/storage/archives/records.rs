@@ -4,7 +4,8 @@ use std::ops::RangeInclusive;
 
 use conclave_archive::{NOBODY, Record, imported_part};
 use conclave_cluster::wire::archive::{
-    AccountRecord, decode, decode_of_account, decode_trimmed, encode, encode_imported_of_account, encode_of_account, encode_trimmed,
+    AccountRecord, decode, decode_of_account, decode_trimmed, encode, encode_imported_of_account, encode_of_account,
+    encode_trimmed,
 };
 use conclave_cluster::wire::events::encode_event;
 use conclave_muc::archive::{Archived, ArchivedMessage, Tombstone, room_archive};

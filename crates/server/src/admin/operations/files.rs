@@ -6,11 +6,14 @@ use clap::Args;
 use conclave_cluster::meta::ApiRight;
 use conclave_node::Node;
 use conclave_node::sessions::transfers::TransferError;
+use conclave_xmpp::Feature;
+use conclave_xmpp::upload::LINK_MARK;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::time::timeout;
 
+use super::trash;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Reason};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::FileUrl;
@@ -31,6 +34,11 @@ pub struct FileDelete {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schemars(extend("example" = true, "x-logged" = true))]
     pub dry_run: bool,
+    /// Erase the file at once. By default, it waits in the trash for `undo_hours`
+    #[arg(long)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(extend("example" = false, "x-logged" = true))]
+    pub now: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -51,12 +59,19 @@ struct FileDeletion {
     uploader: String,
     /// False after a dry run
     deleted: bool,
+    /// Its id in the trash, if it waits there
+    #[serde(skip_serializing_if = "Option::is_none")]
+    trash_id: Option<String>,
 }
 
 impl Operation for FileDelete {
     fn audit(&self) -> Audit {
         // The URL is a secret, and can carry the key of an encrypted file.
-        if self.dry_run { Audit::Step("look up a file".to_owned()) } else { Audit::Always("delete a file".to_owned()) }
+        match (self.dry_run, self.now) {
+            (true, _) => Audit::Step("look up a file".to_owned()),
+            (false, true) => Audit::Always("delete and erase a file".to_owned()),
+            (false, false) => Audit::Always("delete a file".to_owned()),
+        }
     }
 
     async fn subject(&self, node: &Node) -> Option<String> {
@@ -67,12 +82,18 @@ impl Operation for FileDelete {
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<FileDeleted> {
         let path = self.path().ok_or_else(|| AdminError::invalid("the URL of a file ends in /files/ID/NAME"))?;
 
-        let record = if self.dry_run {
-            context.node().transfers.describe(path).await
+        let node = context.node();
+        let has_trash = node.cluster.meta().borrow().has(Feature::FileTrash);
+        let is_final = self.now || node.erasure.period().is_zero();
+
+        let outcome = if self.dry_run {
+            node.transfers.describe(path).await.map(|record| (record, None))
+        } else if is_final || !has_trash {
+            node.transfers.erase(path).await.map(|record| (record, None))
         } else {
-            context.node().transfers.delete(path).await
+            node.transfers.trash(path).await
         };
-        let record = record.map_err(|error| {
+        let (record, place) = outcome.map_err(|error| {
             let reason = if error == TransferError::Absent { Reason::Absent } else { Reason::Unavailable };
             AdminError { reason, text: error.to_string() }
         })?;
@@ -82,9 +103,18 @@ impl Operation for FileDelete {
             size: record.size,
             uploader: record.owner.to_string(),
             deleted: !self.dry_run,
+            trash_id: place.map(trash::files::id_of),
+        };
+
+        let fate = match &file.trash_id {
+            Some(id) => format!("\nit waits in the trash: `conclave trash undo {id}` brings it back"),
+            None if file.deleted && !is_final && !has_trash => {
+                format!("\nbelow feature level {}, the trash takes no files, so it is erased", Feature::FileTrash.level())
+            }
+            None => String::new(),
         };
         let verb = if file.deleted { "deleted" } else { "would delete" };
-        Ok(FileDeleted { text: format!("{verb} {:?} ({} bytes) of {}", file.name, file.size, file.uploader), file })
+        Ok(FileDeleted { text: format!("{verb} {:?} ({} bytes) of {}{fate}", file.name, file.size, file.uploader), file })
     }
 }
 
@@ -93,7 +123,7 @@ impl FileDelete {
         // A path behind these would name another file than the one that the link opens.
         let url = self.url.split(['#', '?']).next()?;
         // Scheme and host do not matter: `files_url` may have changed, and encrypted files have `aesgcm://`.
-        url.rsplit_once("/files/").map(|(_, path)| path)
+        url.rsplit_once(LINK_MARK).map(|(_, path)| path)
     }
 }
 

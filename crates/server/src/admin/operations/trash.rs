@@ -1,6 +1,7 @@
 //! The trash: whatever has ended or is hidden, until `undo_hours` are over. Each kind of item has a file, and a row in `KINDS`.
 
 mod accounts;
+pub(super) mod files;
 mod groups;
 mod kind;
 mod limits;
@@ -24,7 +25,7 @@ use kind::{Kind, Selection};
 pub(super) use limits::erase_now;
 
 /// In the order of the list.
-const KINDS: &[&dyn Kind] = &[&limits::Limits, &accounts::Accounts, &groups::Groups, &rooms::Rooms];
+const KINDS: &[&dyn Kind] = &[&limits::Limits, &accounts::Accounts, &groups::Groups, &rooms::Rooms, &files::Files];
 
 /// How many items a page has at most. With the longest addresses, it still fits into a response.
 const PAGE_ITEMS: usize = 100;
@@ -206,9 +207,9 @@ async fn with_id(node: &Node, id: &str) -> Result<Option<Found>, AdminError> {
 /// Gives the audit trail the item's name and who has ended it. Nothing else knows them once the item has left the trash.
 async fn describe(node: &Node, item: &str) -> Option<String> {
     node.cluster.meta().borrow().has(Feature::Trash).then_some(())?;
-    let Found { line, .. } = find(&AdminContext::of_socket(node), item).await.ok()?;
+    let Found { kind, line } = find(&AdminContext::of_socket(node), item).await.ok()?;
 
-    let name = (line.id == item && line.name != item).then(|| format!("named {:?}", line.name));
+    let name = (line.id == item && line.name != item && !kind.has_names_of_users()).then(|| format!("named {:?}", line.name));
     let actor = line.actor.map(|actor| format!("which {actor} had ended"));
     name.into_iter().chain(actor).reduce(|name, actor| format!("{name}, {actor}"))
 }
@@ -239,6 +240,10 @@ fn check_person(actor: &Actor, action: &str) -> Result<(), AdminError> {
         Actor::Token(_) => Err(AdminError { reason: Reason::Forbidden, text: format!("an API token cannot {action}") }),
         _ => Ok(()),
     }
+}
+
+fn silent_home(shard: u16) -> AdminError {
+    AdminError::unavailable(format!("no answer from the home of shard {shard}; see `conclave cluster status`"))
 }
 
 fn silent(nodes: &[u32]) -> AdminError {

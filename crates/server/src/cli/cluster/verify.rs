@@ -110,7 +110,8 @@ impl Findings {
         replica.failures.iter().for_each(|failure| self.add_problem(format!("node {node}: {failure}"), shard));
         if replica.files_lost > 0 {
             let id = replica.lost_file.as_deref().unwrap_or("ID");
-            let remedy = format!("restore a backup, or delete them, the first with `conclave file delete /files/{id}/lost`");
+            let remedy =
+                format!("restore a backup, or delete them, the first with `conclave file delete /files/{id}/lost --now`");
             self.add_problem(format!("no replica has {} of the uploaded files; {remedy}", replica.files_lost), shard);
         }
     }

@@ -105,7 +105,7 @@ schemas! {
     /// It is logged, because no service setting is secret.
     SettingValue = address(), {"minLength": 0, "maxLength": SETTING_CHARS_MAX};
     TrashItemName = address(), {"example": "3-17"};
-    TrashKind = one_of(&["room", "limit", "account", "group"]), {};
+    TrashKind = one_of(&["room", "limit", "account", "group", "file"]), {};
     Health = one_of(&["healthy", "degraded", "unavailable"]), {};
     ActorKindName = one_of(&["admin", "command", "token"]), {};
     OutcomeName = one_of(&["done", "refused", "unknown"]), {};

@@ -17,6 +17,11 @@ pub(super) trait Kind: Sync {
     /// Whether `text` has the form of this kind's ids. No two kinds share a form, because the cursor of a page is an id.
     fn is_id(&self, text: &str) -> bool;
 
+    /// Whether the names are text of users, which must not outlive the items in the audit trail.
+    fn has_names_of_users(&self) -> bool {
+        false
+    }
+
     /// The order must be stable, even if the item of the cursor has left the trash.
     async fn list(&self, node: &Node, selection: &Selection<'_>) -> AdminResult<Vec<TrashLine>>;
 

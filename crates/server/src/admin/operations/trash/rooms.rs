@@ -10,7 +10,7 @@ use conclave_node::Node;
 use conclave_node::storage::erasure::ArchiveAt;
 use conclave_xmpp::{BareJid, Feature};
 
-use super::{Kind, Selection, TrashLine, groups, missing, shown_time};
+use super::{Kind, Selection, TrashLine, groups, missing, shown_time, silent_home};
 use crate::admin::rooms::Rooms as _;
 use crate::admin::{AdminContext, AdminError, AdminResult};
 
@@ -155,8 +155,7 @@ impl Trashed {
 }
 
 async fn ask(node: &Node, shard: u16, request: TrashRequest) -> Result<TrashAnswer, AdminError> {
-    let silent = || AdminError::unavailable(format!("no answer from the home of shard {shard}; see `conclave cluster status`"));
-    node.hub.ask_trash(shard, request).await.ok_or_else(silent)
+    node.hub.ask_trash(shard, request).await.ok_or_else(|| silent_home(shard))
 }
 
 /// At least `wanted` of a shard's rooms with ids above `after`, or all of them.

@@ -51,7 +51,7 @@ async function preview(url, sender) {
 
   ask({
     title: "Delete this file?",
-    text: "Its link stops working in every message that has it. This cannot be undone.",
+    text: "Its link stops working in every message that has it. While the trash is on, the file waits there.",
     fields: [
       el("blockquote", {}, el("p", { class: "message" }, name), small(`${bytes(size)}, uploaded by ${uploader}`)),
       sender && sender !== uploader && banner("The sender of this message has not uploaded the file.", "warn"),
