@@ -2,6 +2,7 @@
 
 use std::error::Error;
 use std::fs;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::net::SocketAddr;
 
 use conclave_cluster::shard::map::ShardMap;
@@ -74,7 +75,9 @@ pub(super) async fn upload(arena: &Arena, node: u32, account: &str, content: &[u
     let door = arena.doors().of(node).ok_or("the node has ended")?;
     let mut client = ClusterClient::open(&door, account, "camera").await?;
 
-    let request = Slot::request("old.png", content.len());
+    // The trash shows a file by its name, so different contents have different names.
+    let name = format!("{:016x}.png", BuildHasherDefault::<DefaultHasher>::default().hash_one(content));
+    let request = Slot::request(&name, content.len());
     client.try_send(&format!("<iq type='get' id='slot' to='{UPLOAD_SERVICE}'>{request}</iq>")).await?;
     let answer = client.try_until(LIMIT, |stanza| stanza.attribute("id") == Some("slot")).await?;
     let answer = answer.ok_or("the node does not answer")?;

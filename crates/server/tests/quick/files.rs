@@ -4,10 +4,10 @@ use std::io::Write;
 use std::net::Shutdown;
 
 use conclave_testkit::net::talk;
-use conclave_testkit::{STEP_LIMIT, between, within};
+use conclave_testkit::{STEP_LIMIT, within};
 
-use crate::common::CONCLAVE;
 use crate::common::files::{Response, Slot, bytes, connect, on_disk, serve, uploader, web};
+use crate::common::{CONCLAVE, between};
 
 #[test]
 fn a_bad_upload_gets_its_reason_and_stores_nothing() {

@@ -4,7 +4,6 @@ use std::fs;
 use std::ops::Range;
 use std::path::Path;
 
-use conclave_testkit::Execute;
 use conclave_xmpp::{Timestamp, ns};
 use expect_test::expect;
 

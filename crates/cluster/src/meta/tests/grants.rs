@@ -27,6 +27,7 @@ fn of_meta(meta: Meta) {
 
 fn of_account(account: Account) {
     let Account {
+        trashed: _,         // `Sanction::Suspension`
         is_suspended: _,    // `Sanction::Suspension`
         login_version: _,   // `Sanction::NewPassword`
         reset_version: _,   // `Sanction::Reset`
@@ -63,6 +64,7 @@ fn of_account_data(data: AccountData) {
         pending: _,
         tracked_since: _,
         synced: _,
+        wipes: _,
 
         vcard: _, // public, but for blocked addresses
     } = data;

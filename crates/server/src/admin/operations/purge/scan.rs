@@ -15,6 +15,7 @@ use super::{PurgeFailure, SenderMessages, StepEnd};
 use crate::admin::message_json::MessageJson;
 use crate::admin::operations::archive::{MessagePage, search_room};
 use crate::admin::room_actions::NotDone;
+use crate::admin::rooms::Rooms as _;
 use crate::admin::{AdminError, Reason};
 
 /// The maximum number of pages that one step reads. A home scans up to 10,000 messages for each.
