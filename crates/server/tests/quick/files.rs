@@ -78,6 +78,41 @@ fn a_file_is_served_as_its_record_says_until_it_is_deleted() {
 }
 
 #[test]
+fn a_file_waits_in_the_trash_once_no_room_has_its_uploaders_link() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = serve(dir.path(), "", &[]);
+    let (mut client, web) = (uploader(&node), web(&node));
+    let [shared, purged] = [(); 2].map(|()| client.upload(web, b"note"));
+    let await_end =
+        |slot: &Slot| within(STEP_LIMIT, "the end of the link", || slot.get(web).head.contains(" 404 ").then_some(()));
+
+    let head = |room: &str, id: &str| format!("<message type='groupchat' to='{room}@conference.localhost' id='{id}'>");
+    for room in ["hall", "garden"] {
+        node.admin().run(&format!("room create {room}")).success();
+        client.enter(room, "User");
+        client.ask(&format!("{}<body>{}</body></message>", head(room, "link"), shared.url), "id='link'");
+    }
+    let mut retract = |room: &str| {
+        client.ask(&format!("{}<retract xmlns='urn:xmpp:message-retract:1' id='link'/></message>", head(room, "r")), "id='r'")
+    };
+
+    retract("hall");
+    shared.get(web).has(b"note");
+    retract("garden");
+    await_end(&shared);
+    node.admin().succeeds("trash list", "uploaded by user@localhost; its message was retracted");
+
+    // This message has no id, and leaves the history.
+    client.say("hall", &purged.url);
+    (0..30).for_each(|line| client.say("hall", &format!("line {line}")));
+    node.admin().run("room purge --sender user --since 2h --yes").success();
+    await_end(&purged);
+
+    node.admin().run("settings set undo_hours 0 --now").success();
+    within(STEP_LIMIT, "the deletion of the bytes", || on_disk(&node.dir).is_empty().then_some(()));
+}
+
+#[test]
 fn chunks_must_fill_their_slot_exactly() {
     let dir = tempfile::tempdir().unwrap();
     let node = serve(dir.path(), "", &[]);

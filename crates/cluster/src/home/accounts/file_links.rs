@@ -41,7 +41,7 @@ impl Decided<'_> {
             notes.extend(file.shard(&context.service.uploads.key).map(|shard| LinkNote { from: from.clone(), shard, link }));
         };
 
-        // The sender's archive has a private message, so its retraction works like that of a direct one.
+        // No retraction finds a private message, so its link keeps the file.
         if let (Change::Private(private), Stanza::Message(message)) = (change, self.stanza) {
             for file in FileId::linked_in(private.content.as_str().as_bytes()) {
                 note(self.requester, file, MessageKey::direct(self.requester, self.room.jid(), message), LinkChange::Added);

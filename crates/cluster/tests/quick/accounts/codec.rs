@@ -17,6 +17,7 @@ use conclave_accounts::features::roster::Contact;
 use conclave_accounts::features::subscription::Subscription;
 use conclave_accounts::features::teams::{BookmarkOrigin, TeamMark};
 use conclave_accounts::features::wipes::{DueWipe, Undelivered, WipeKey, WipeTarget};
+use conclave_accounts::files::{FileId, FileLink, LinkChange, MessageKey};
 use conclave_accounts::{AccountStep, Content, DataChange, Delivery, Envelope, FullName, Serial, SessionChange, SessionState};
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
@@ -226,7 +227,12 @@ fn state(d: &mut Dice) -> SessionState {
 }
 
 fn envelope(d: &mut Dice, stanza: Encoded) -> Envelope {
-    let content = match d.below(6) {
+    let content = match d.below(7) {
+        6 => Content::FileLink(FileLink {
+            file: FileId([d.number() as u8; 22]),
+            message: MessageKey { digest: d.number(), has_id: d.flag() },
+            change: d.pick([LinkChange::Added, LinkChange::Retracted, LinkChange::Moderated]),
+        }),
         0 => d.pick([Content::Probe, Content::TeamProbe, Content::Blocked, Content::Withdrawn]),
         1 => Content::ItemProbe(d.text()),
         2 => Content::Event { node: d.text(), is_explicit: d.flag(), stanza },

@@ -8,6 +8,7 @@ mod bookkeeping;
 mod codec;
 mod deletion;
 mod direct_chats;
+mod file_links;
 mod gathering;
 mod import;
 mod limits;

@@ -158,10 +158,11 @@ fn a_dry_run_shows_the_uploader_and_nothing_records_the_url() {
     assert!(CONCLAVE.run(&api.node.dir, &["file", "delete", "--dry-run", &spam.url]).success().starts_with("would delete"));
     spam.get(web).has(b"picture");
 
-    assert_eq!(delete(false).json()["deleted"], true);
+    let waiting = delete(false).json();
+    assert!(waiting["deleted"] == true && waiting["trash_id"].is_string(), "{waiting}");
     spam.get(web).is(404, "no such file");
     innocent.get(web).has(b"picture");
-    assert_eq!(delete(false).status, 404);
+    assert_eq!(delete(false).json()["trash_id"], waiting["trash_id"]);
 
     api.node.await_said("dry_run=false");
     assert!(!api.node.said().contains(spam.url.rsplit('/').nth(1).unwrap()));

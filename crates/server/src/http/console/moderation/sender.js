@@ -108,7 +108,7 @@ function preview(jid, { hits, failures, isComplete }) {
 
 /** @param {string} jid @param {Hit[]} hits */
 function purge(jid, hits) {
-  const progress = el("small", { role: "status" }, "Linked files stay. You can delete each from the list, also afterwards.");
+  const progress = el("small", { role: "status" }, "The sender's files go into the trash with the last message that links them.");
 
   ask({
     title: `Retract ${extent(hits)}?`,
