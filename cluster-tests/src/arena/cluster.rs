@@ -202,9 +202,9 @@ impl ProcessCluster {
         must(self.arena.add_account(by, name));
     }
 
-    /// Runs `conclave user del` at the node `by`.
+    /// Runs `conclave user del --now` at the node `by`.
     pub fn delete_account(&self, by: u32, name: &str) {
-        must(self.arena.tell(by, &["user", "del", name]));
+        must(self.arena.tell(by, &["user", "del", name, "--now"]));
     }
 }
 

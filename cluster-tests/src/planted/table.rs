@@ -198,11 +198,6 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[Proof::Test { promise: "no upload runs as a page", command: "--test quick no_upload_is_presented" }],
     },
     Planted {
-        name: "retracted-file-served",
-        what: "The file of a retracted message is still served.",
-        proofs: &[Proof::Test { promise: "I34", command: "--test quick a_file_follows_the_last_message" }],
-    },
-    Planted {
         name: "file-swept-early",
         what: "A lagging replica deletes the files whose slots it has yet to apply.",
         proofs: &[Proof::Test { promise: "I30", command: "--test quick a_lagging_replica_keeps" }],
@@ -347,6 +342,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[Proof::Test { promise: "I38", command: "--test slow without_its_volume" }],
     },
     Planted {
+        name: "late-erasure-hits",
+        what: "The erasure of an account that was undone hits its next deletion.",
+        proofs: &[Proof::Test { promise: "I38", command: "--lib a_late_erasure_hits_no_account" }],
+    },
+    Planted {
         name: "lease-from-answer",
         what: "The gateway's lease counts from the home's answer, however late that comes.",
         proofs: &[simulated("two_gateways_never_write_at_once", 2, "one gateway")],
@@ -489,6 +489,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[Proof::Test { promise: "I28", command: "--test quick a_result_is_never_older" }],
     },
     Planted {
+        name: "retracted-file-served",
+        what: "The file of a retracted message is still served.",
+        proofs: &[Proof::Test { promise: "I34", command: "--test quick a_file_follows_the_last_message" }],
+    },
+    Planted {
         name: "retraction-unwiped",
         what: "The archive goes on showing what was retracted.",
         proofs: &[judged(Chat, 0, "I8")],
@@ -563,6 +568,11 @@ pub const PLANTED: &[Planted] = &[
         name: "trashed-archive-wiped",
         what: "The archive of a room in the trash is wiped.",
         proofs: &[Proof::Test { promise: "I38", command: "--test quick a_room_and_its_archive_wait" }],
+    },
+    Planted {
+        name: "trashed-group-keeps-member",
+        what: "A group in the trash keeps an erased member, so its undo admits the next holder of that name.",
+        proofs: &[Proof::Test { promise: "I37", command: "--lib a_team_returns_from_the_trash" }],
     },
     Planted {
         name: "unavailable-unsent",

@@ -56,6 +56,11 @@ impl Accounts {
         self.trash.by_time.range(first..).filter_map(|(_, jid)| Some((jid, self.trashed(jid)?)))
     }
 
+    /// How many accounts exist outside the trash.
+    pub fn count(&self) -> usize {
+        self.accounts.size()
+    }
+
     /// How many accounts are in the trash.
     pub fn trashed_count(&self) -> usize {
         self.trash.by_name.size()

@@ -84,6 +84,11 @@ impl FileRecords {
         files.filter_map(|(_, id)| Some((*id, self.get(id)?)))
     }
 
+    /// How many files are in the trash.
+    pub fn trashed_count(&self) -> usize {
+        self.trash_by_age.size()
+    }
+
     /// The files in the trash, the oldest there first, each with the time of its arrival on the shard clock.
     pub fn trashed_by_age(&self) -> impl Iterator<Item = (u64, FileId)> {
         self.trash_by_age.iter().copied()

@@ -170,6 +170,11 @@ impl Shard {
         &self.trash
     }
 
+    /// How many rooms and files are in the trash.
+    pub fn trashed_count(&self) -> usize {
+        self.trash.len() + self.sessions.files.trashed_count()
+    }
+
     /// Follows an entry that has changed a room from `before` to `after`.
     pub(super) fn follow_room(&mut self, before: &Room, after: &mut Room, entry: &Entry, applied: &AppliedEntry) {
         if before.is_absent() {

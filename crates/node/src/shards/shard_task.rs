@@ -416,6 +416,7 @@ impl ShardTask {
             serves,
             rooms,
             occupants,
+            trashed: shard.trashed_count(),
             outbox_seconds: shard
                 .accounts()
                 .outbox()

@@ -41,6 +41,13 @@ pub fn count(metrics: &Metrics, cluster: &Cluster, replicas: &Arc<Replicas>) {
     });
 
     let meta = cluster.meta();
+    metrics.register_count("accounts", "Accounts of the cluster", move || Some(meta.borrow().accounts().count() as u64));
+
+    let meta = cluster.meta();
+    let help = "Deleted accounts that wait in the trash";
+    metrics.register_count("trashed_accounts", help, move || Some(meta.borrow().accounts().trashed_count() as u64));
+
+    let meta = cluster.meta();
     let help = "The feature level of the cluster";
     metrics.register_count("feature_level", help, move || Some(meta.borrow().topology().feature_level().into()));
 
@@ -88,5 +95,6 @@ fn shard_figures(cluster: &Cluster, shard: u16, figures: Option<&ReplicaFigures>
         committed: status.and_then(|status| status.committed),
         rooms: figures.map_or(0, |figures| figures.rooms as u64),
         occupants: figures.map_or(0, |figures| figures.occupants as u64),
+        trashed: figures.map_or(0, |figures| figures.trashed as u64),
     }
 }

@@ -170,7 +170,7 @@ fn a_suspended_or_deleted_account_fills_no_slot() {
 
     let under_way = other.begin_put(web, 5);
     user("del");
-    Response::after(under_way, b"hello").is(409, "deleted");
+    Response::after(under_way, b"hello").is(403, "suspended");
     other.get(web).is(404, "");
 }
 

@@ -107,5 +107,7 @@ rows! {
     a_new_password: Member, NewPassword;
     a_reset: Member, Reset;
     a_lockout: Member, Lockout;
+    a_group_in_the_trash: GroupMember, GroupInTrash;
+    an_account_in_the_trash: Member, AccountInTrash;
     a_deletion: Member, Deletion;
 }

@@ -22,7 +22,7 @@ fn a_bucket_has_exactly_the_files_that_the_records_name() {
     the_second_of_two_uploads_leaves_no_object(&server, &garage);
     a_backup_warns_of_the_bucket(&server);
     an_outage_stops_only_files(&server, &mut garage);
-    server.dev.user(&["del", "user"]);
+    server.dev.user(&["del", "user", "--now", "--erase-files"]);
     garage.await_objects(0);
     files_on_disk_stay_readable_and_wrong_keys_are_logged(&settings, &keys);
 }

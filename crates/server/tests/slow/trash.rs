@@ -1,5 +1,6 @@
 //! What a mistake hides waits for `undo_hours`, and an undo brings it back.
 
+mod accounts;
 mod period;
 
 use std::path::Path;

@@ -84,7 +84,7 @@ fn a_file_follows_its_message_despite_a_crash_after_any_step() {
             send(&mut world, file, "ann bob -1");
             world
         };
-        after_each_step(begin, |world| world.crash(shard), |world| assert_eq!(files(world).trashed_by_age().count(), 1));
+        after_each_step(begin, |world| world.crash(shard), |world| assert_eq!(files(world).trashed_count(), 1));
     }
 }
 

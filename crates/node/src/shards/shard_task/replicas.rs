@@ -40,6 +40,8 @@ pub struct ReplicaFigures {
     pub rooms: usize,
     /// The number of occupied nicks in all rooms of the shard.
     pub occupants: usize,
+    /// The rooms and files in the trash.
+    pub trashed: usize,
     /// The age of the oldest envelope in the shard's outbox, in seconds; 0 if there is none.
     pub outbox_seconds: u64,
 }

@@ -33,6 +33,8 @@ pub struct ShardFigures {
     pub rooms: u64,
     /// The number of occupants in the local replica's rooms, including detached occupants.
     pub occupants: u64,
+    /// The number of rooms and files in the local replica's trash.
+    pub trashed: u64,
 }
 
 type Sampler<T> = Box<dyn Fn() -> T + Send + Sync>;
@@ -44,7 +46,7 @@ struct SampledGauge(&'static str, Option<Unit>, Sampler<Option<u64>>);
 /// the shard has no value for the metric.
 type Row = (&'static str, &'static str, fn(&ShardFigures) -> Option<u64>);
 
-const ROWS: [Row; 7] = [
+const ROWS: [Row; 8] = [
     ("leader", "The node that leads the shard; 0 if no leader is known", |shard| Some(shard.leader.unwrap_or(0).into())),
     ("home", "1 if this node is the shard's home, else 0", |shard| Some(shard.is_home.into())),
     ("epoch", "Index of the entry at which the shard's home began to serve", |shard| shard.epoch),
@@ -54,6 +56,7 @@ const ROWS: [Row; 7] = [
     ("occupants", "Occupants in this node's replica of the shard, including detached ones", |shard| {
         shard.shard.map(|_| shard.occupants)
     }),
+    ("trashed", "Rooms and files in the trash of this node's replica of the shard", |shard| shard.shard.map(|_| shard.trashed)),
 ];
 
 #[derive(Default)]

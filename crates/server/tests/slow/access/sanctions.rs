@@ -26,7 +26,15 @@ impl Site {
             Sanction::NewPassword => assert!(self.run_with_new_password("passwd")),
             Sanction::Reset => use_link(self.server.open(), &self.run(&format!("user reset {subject}")), "user", NEW_PASSWORD),
             Sanction::Lockout => self.link = self.run(&format!("user lockout {subject}")),
-            Sanction::Deletion => _ = self.run(&format!("user del {subject}")),
+            Sanction::GroupInTrash => {
+                // The control keeps its rights.
+                for room in [HALL, VAULT] {
+                    self.run(&format!("room affiliate {room} {} admin", self.control.account));
+                }
+                self.run("group del Team");
+            }
+            Sanction::AccountInTrash => _ = self.run(&format!("user del {subject}")),
+            Sanction::Deletion => _ = self.run(&format!("user del {subject} --now")),
         }
     }
 
@@ -42,6 +50,8 @@ impl Site {
             Sanction::ServiceBan => _ = self.run(&format!("ban del {subject}")),
             Sanction::Suspension => _ = self.run(&format!("user unsuspend {subject}")),
             Sanction::Lockout => assert!(!self.uses_link(PASSWORD) && self.uses_link(NEW_PASSWORD)),
+            Sanction::GroupInTrash => _ = self.run("trash undo Team"),
+            Sanction::AccountInTrash => _ = self.run(&format!("trash undo {subject}")),
             Sanction::Deletion => {
                 within(LIMIT, "the end of the deletion", || self.run_with_new_password("add").then_some(()));
                 self.subject.password = NEW_PASSWORD;

@@ -17,6 +17,8 @@ pub enum Sanction {
     RoomBan,
     LostMembership,
     LeavingGroup,
+    /// It is lifted by an undo.
+    GroupInTrash,
     LeavingAdmins,
     /// The owner of the rooms blocks the subject.
     Block,
@@ -27,6 +29,8 @@ pub enum Sanction {
     Reset,
     /// It is lifted when the person uses the link, and tries the old password first.
     Lockout,
+    /// It is lifted by an undo.
+    AccountInTrash,
     /// It is lifted when another person takes the name. That person is the subject then.
     Deletion,
 }
@@ -151,7 +155,14 @@ impl Sanction {
             (Sanction::None, _) => Stays,
 
             (Sanction::LeavingAdmins, OlderToken) => Stays,
-            (Sanction::RoomBan | Sanction::LostMembership | Sanction::LeavingGroup | Sanction::LeavingAdmins, _) => match grant {
+            (
+                Sanction::RoomBan
+                | Sanction::LostMembership
+                | Sanction::LeavingGroup
+                | Sanction::GroupInTrash
+                | Sanction::LeavingAdmins,
+                _,
+            ) => match grant {
                 Seat => Ends,
                 Archive | Mention | Entry | OwnToken | OlderToken | NewToken => Rests,
                 _ => Stays,
@@ -160,10 +171,11 @@ impl Sanction {
             (Sanction::Block, Presence | RosterItem | MessageToSubject | MessageFromSubject | RelayedInvitation) => Rests,
             (Sanction::Block, _) => Stays,
 
-            (Sanction::ServiceBan | Sanction::Suspension, Session | Resumption | Seat | NewToken | NewSlot | PasswordChange) => {
-                Ends
-            }
-            (Sanction::ServiceBan | Sanction::Suspension, _) => Rests,
+            (
+                Sanction::ServiceBan | Sanction::Suspension | Sanction::AccountInTrash,
+                Session | Resumption | Seat | NewToken | NewSlot | PasswordChange,
+            ) => Ends,
+            (Sanction::ServiceBan | Sanction::Suspension | Sanction::AccountInTrash, _) => Rests,
 
             (Sanction::NewPassword, Password | FastToken | Resumption | NewToken | NewSlot | PasswordChange) => Ends,
             (Sanction::NewPassword, _) => Stays,
