@@ -344,7 +344,7 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "late-erasure-hits",
         what: "The erasure of an account that was undone hits its next deletion.",
-        proofs: &[Proof::Test { promise: "I38", command: "--lib a_late_erasure_hits_no_account" }],
+        proofs: &[Proof::Test { promise: "I38", command: "--test quick a_late_erasure_hits_no_account" }],
     },
     Planted {
         name: "lease-from-answer",
@@ -572,7 +572,7 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "trashed-group-keeps-member",
         what: "A group in the trash keeps an erased member, so its undo admits the next holder of that name.",
-        proofs: &[Proof::Test { promise: "I37", command: "--lib a_team_returns_from_the_trash" }],
+        proofs: &[Proof::Test { promise: "I37", command: "--test quick a_team_returns_from_the_trash" }],
     },
     Planted {
         name: "unavailable-unsent",

@@ -21,18 +21,6 @@ use super::*;
 use crate::incarnation::Incarnation;
 use crate::wire;
 
-/// Checks that a story passes, and that it fails with `_symptom` once `_bug` is planted.
-pub(super) fn finds(_bug: &str, _symptom: &str, story: fn()) {
-    conclave_testkit::in_own_process(|| {
-        story();
-        #[cfg(debug_assertions)]
-        {
-            assert!(crate::planted::plant(_bug), "there is no bug {_bug}");
-            conclave_testkit::assert_fails_with(&[_symptom], story);
-        }
-    });
-}
-
 pub(super) fn begin(wait_for: u32, nodes: u32) -> MetaRequest {
     MetaRequest::Begin {
         cluster: "c".to_owned(),

@@ -27,6 +27,7 @@ mod letters;
 mod levels;
 mod lives;
 mod lost_lines;
+mod meta_trash;
 mod moderations;
 mod occupant_ids;
 mod offline_copies;

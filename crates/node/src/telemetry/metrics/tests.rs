@@ -242,6 +242,7 @@ fn shards_and_log_are_asked_at_every_reading() {
         committed: Some(91),
         rooms: 4,
         occupants: 12,
+        trashed: 0,
     };
     let index = std::sync::atomic::AtomicU64::new(90);
     metrics.register_shards(Box::new(move || {

@@ -7,7 +7,6 @@ use conclave_muc::steps;
 use conclave_xmpp::Timestamp;
 
 use super::*;
-use crate::meta::tests::finds;
 
 fn numbered(numbers: Range<usize>) -> BTreeSet<BareJid> {
     numbers.map(|number| jid(&number.to_string())).collect()
@@ -219,49 +218,4 @@ proptest! {
             }
         }
     }
-}
-
-impl Site {
-    fn trash_account(&mut self, name: &str, action: AccountTrashAction, now: u64) -> Result<(), String> {
-        let request = AccountTrashRequest { account: jid(name), action, now: Timestamp(now), may_change_admins: false };
-        ask(&mut self.0, request.into()).map(drop).map_err(|refusal| refusal.to_string())
-    }
-}
-
-#[test]
-fn a_late_erasure_hits_no_account_that_was_undone() {
-    finds("late-erasure-hits", "the second deletion", || {
-        let mut site = site_of(1);
-        let delete = AccountTrashAction::Delete(DeleteOptions::default());
-        let erase_first = AccountTrashAction::Erase { since: Timestamp(10) };
-
-        site.trash_account("0", delete, 10).unwrap();
-        site.trash_account("0", delete, 15).unwrap();
-        assert_eq!(site.0.accounts().trashed(&jid("0")).unwrap().since, Timestamp(10));
-
-        site.trash_account("0", AccountTrashAction::Restore { generation: 0 }, 20).unwrap();
-        site.trash_account("0", erase_first, 25).unwrap_err();
-
-        site.trash_account("0", delete, 30).unwrap();
-        assert!(site.trash_account("0", erase_first, 35).is_err(), "the second deletion must wait");
-    });
-}
-
-#[test]
-fn a_team_returns_from_the_trash_without_its_erased_members_and_only_to_a_free_name() {
-    finds("trashed-group-keeps-member", "the erased member", || {
-        let mut site = site_of(2);
-        let id = site.create_team(team("a", true, 0..2, 1));
-        site.team(TeamRequest::Trash { id, now: Timestamp(10) }).unwrap();
-        assert!(site.teams_of("0").is_empty());
-
-        site.trash_account("1", AccountTrashAction::Delete(DeleteOptions { is_final: true, erases_files: false }), 20).unwrap();
-        let other = site.create_team(team("a", true, 0..0, 0));
-        site.team(TeamRequest::Restore(id)).unwrap_err();
-
-        site.team(TeamRequest::Delete(other)).unwrap();
-        site.team(TeamRequest::Restore(id)).unwrap();
-        assert_eq!(site.teams_of("0"), [id]);
-        assert!(site.teams_of("1").is_empty(), "the erased member is back");
-    });
 }
