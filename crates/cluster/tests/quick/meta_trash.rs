@@ -1,8 +1,9 @@
 //! Accounts and groups in the trash, as meta decides them.
 
-use conclave_accounts::{Account, AccountChange, Source};
+use conclave_accounts::{Account, AccountChange, Secret, Source};
 use conclave_cluster::meta::{
-    AccountTrashAction, AccountTrashRequest, DeleteOptions, Meta, MetaChange, MetaRefusal, MetaRequest, Team, TeamId, TeamRequest,
+    AccountTrashAction, AccountTrashRequest, Authority, DeleteOptions, Meta, MetaChange, MetaRefusal, MetaRequest, NewNode, Team,
+    TeamId, TeamRequest,
 };
 use conclave_xmpp::{BareJid, Credentials, Feature, Timestamp};
 
@@ -16,12 +17,22 @@ fn jid(name: &str) -> BareJid {
 
 impl Site {
     fn with(names: &[&str]) -> Site {
-        let mut meta = Meta::default();
-        meta.apply(&MetaChange::FeatureLevel(Feature::AccountTrash.level()));
+        let mut site = Site(Meta::default());
+        let begin = MetaRequest::Begin {
+            cluster: "c".to_owned(),
+            shards: 1,
+            wait_for: 1,
+            secret: Secret([7; 32]),
+            authority: Authority { certificate: String::new(), key: String::new() },
+            nodes: vec![NewNode { node: 1, peer: "h:1".to_owned() }],
+            service: [("domain".to_owned(), "example.org".to_owned())].into(),
+        };
+        site.ask(begin).unwrap();
+        site.0.apply(&MetaChange::FeatureLevel(Feature::AccountTrash.level()));
 
         let account = Account::new(Credentials::derive("secret", b"salt", 4096).unwrap(), 0, Source::Password);
-        names.iter().for_each(|name| meta.apply(&MetaChange::Account(AccountChange::Put(jid(name), account.clone()))));
-        Site(meta)
+        names.iter().for_each(|name| site.0.apply(&MetaChange::Account(AccountChange::Put(jid(name), account.clone()))));
+        site
     }
 
     fn ask(&mut self, request: impl Into<MetaRequest>) -> Result<(), MetaRefusal> {

@@ -34,7 +34,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         ],
     ),
     ("conclave-muc", &["compact_str", "conclave-xmpp", "hex", "rpds", "sha2", "unicode-normalization"]),
-    ("conclave-accounts", &["conclave-xmpp", "hex", "rpds", "sha2", "thiserror"]),
+    ("conclave-accounts", &["conclave-xmpp", "hex", "memchr", "rpds", "sha2", "thiserror"]),
     (
         "conclave-cluster",
         &["bytes", "conclave-accounts", "conclave-muc", "conclave-xmpp", "hex", "lz4_flex", "prost", "rpds", "sha2", "thiserror"],

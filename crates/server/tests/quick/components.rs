@@ -100,7 +100,7 @@ fn a_remote_contact_sees_an_account_only_while_it_is_subscribed() {
             .ask(&format!("<iq type='get' id='v' from='{from}' to='user@localhost'><vCard xmlns='vcard-temp'/></iq>"), "Una");
         assert_eq!(last(&card, "to"), from);
     }
-    server.dev.user(&["del", "user@localhost"]);
+    server.dev.user(&["del", "user@localhost", "--now"]);
     bridge.until("type='unsubscribed'");
 }
 

@@ -19,7 +19,7 @@ fn accounts_are_managed_beside_it_and_it_ends_with_its_node() {
     assert!(dev.watched(0, "/metrics").contains("\nconclave_sessions 0\n"));
     assert_eq!(dev.user(&["list"]), "admin@localhost\nromeo@localhost\nuser2@localhost\nuser3@localhost\nuser@localhost\n");
     assert_eq!(dev.user(&["add", "juliet"]), "juliet@localhost added\n");
-    assert_eq!(dev.user(&["del", "user2"]), "user2@localhost deleted\n");
+    assert_eq!(dev.user(&["del", "user2", "--now"]), "user2@localhost deleted\n");
 
     let dev = dev.end(Signal::TERM);
     assert!(dev.status.success(), "{:?}", dev.status);

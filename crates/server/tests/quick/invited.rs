@@ -117,7 +117,7 @@ fn the_invite_token_of_a_suspended_or_deleted_account_admits_nobody_to_a_room() 
     server.dev.user(&["unsuspend", "user"]);
     within(LIMIT, "the token to work again", || becomes_member().then_some(()));
 
-    server.dev.user(&["del", "user"]);
+    server.dev.user(&["del", "user", "--now"]);
     server.dev.user(&["source", "user", "ldap"]);
     make_owner("user@localhost");
     assert!(!becomes_member(), "deleted");

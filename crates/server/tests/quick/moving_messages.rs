@@ -168,18 +168,18 @@ fn a_bad_message_is_named_and_costs_no_other() {
     let offline = format!("{}\n{}\n{receipts}{}", letter("oldest"), bad.join("\n"), letter("newest"));
     put_ann(dir.path(), &archive.concat(), &offline);
     expect![[r#"
-        warning: messages older than 90 days are skipped, and no later run adds them. To keep them, raise `archive_days` before the first import; 0 keeps all
+        loss: messages older than 90 days, which no later run adds. To keep them, raise `archive_days` before the first import; 0 keeps all
           ann@localhost: 1
-        left out: offline messages above the limits of offline storage: first those without a text, then the oldest of the sender with the most
+        loss: offline messages above the limits of offline storage: first those without a text, then the oldest of the sender with the most
           ann@localhost: 102
-        left out: offline messages, because a message belongs to another account
+        loss: offline messages, because a message belongs to another account
           ann@localhost, line 3
           ann@localhost, line 5
-        left out: offline messages, because a message has no sender
+        loss: offline messages, because a message has no sender
           ann@localhost, line 4
-        left out: offline messages, because a message has the type error or groupchat
+        loss: offline messages, because a message has the type error or groupchat
           ann@localhost, line 6
-        left out: offline messages, because a stanza is no message, or has an invalid address
+        loss: offline messages, because a stanza is no message, or has an invalid address
           ann@localhost, line 7
         refused: a message belongs to another account
           ann@localhost, line 14
@@ -231,7 +231,7 @@ fn a_deleted_account_gets_its_data_and_messages_back_from_a_backup() {
 
     let [backup, rescued] = ["backup", "rescued"].map(|name| dir.path().join(name));
     run(&site, "backup create", &backup);
-    site.user("del ann").success();
+    site.user("del ann --now").success();
 
     let extract = |name| CONCLAVE.command(&["backup", "extract"]).args([&backup, &rescued]).arg(name).output().unwrap();
     assert!(String::from_utf8_lossy(&extract("nobody@localhost").stdout).contains("the backup has no such account"));

@@ -76,7 +76,7 @@ fn an_account_belongs_to_its_subject_until_the_operator_changes_that() {
     assert!(site.user("passwd ann").failure().contains("another source verifies the logins"));
     assert_eq!([log_in("ann", "2"), site.plain("ann", "password")], [REFUSED; 2]);
     assert_eq!(site.user("source ann").success(), "ann@localhost: token, subject 1 of app\n");
-    site.user("del ann").success();
+    site.user("del ann --now").success();
     ann.until("<stream:error>");
     assert_eq!([log_in("ann", "2"), log_in("ann", "1")], ["ann", REFUSED]);
 
@@ -96,7 +96,7 @@ fn a_token_from_before_a_deletion_does_not_create_the_account_again_even_after_a
     let mut old = claims("ann", "1");
     old["iat"] = json!(1_000);
     assert_eq!(site.bearer(&key.sign(&old)), "ann");
-    site.user("del ann").success();
+    site.user("del ann --now").success();
     site.node.end(Signal::KILL);
 
     let site = Site::start(dir.path(), KEY_FILE);

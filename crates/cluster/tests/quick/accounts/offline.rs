@@ -112,11 +112,14 @@ fn at_level_14_only_the_newest_mebibyte_waits_and_the_archive_keeps_the_rest() {
 }
 
 #[test]
-fn a_message_that_the_archive_has_lost_is_skipped() {
+fn a_message_that_the_archive_has_lost_becomes_a_notice() {
     let mut world = fetching();
     world.homes[1].archives.pop_first();
     world.release();
-    assert_eq!(bodies(&world.read("bob/2")), ["2", "3"]);
+
+    let got = bodies(&world.read("bob/2"));
+    has(&got[0], "may have been deleted");
+    assert_eq!(got[1..], ["2", "3"]);
 }
 
 #[test]

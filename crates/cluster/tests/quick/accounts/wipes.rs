@@ -149,12 +149,12 @@ fn a_wipe_survives_a_crash_after_any_step() {
 #[test]
 fn a_strangers_flood_of_retractions_leaves_room_for_the_user() {
     let mut world = World::with(&["bob/1", "dan/1"]);
-    world.ask("bob/1", &chat("dan", "secret"));
+    world.ask("bob/1", &chat("ann", "secret"));
     world.held.push((1, Lane::Disk));
     world.send_all("dan/1", (0..250).map(|number| retraction("bob", &number.to_string())));
     has(&world.read("dan/1"), "too many retractions");
 
-    lacks(&world.ask("bob/1", &retraction("dan", "secret")), "too many retractions");
+    lacks(&world.ask("bob/1", &retraction("ann", "secret")), "too many retractions");
     world.release();
     assert!(world.archived("bob").is_empty());
 }

@@ -61,7 +61,7 @@ async fn accounts_are_managed_beside_a_running_node() {
         > del romeo --dir DIR
         romeo@localhost deleted
         > del romeo --dir DIR
-        not done: there is no account romeo@localhost
+        romeo@localhost deleted
         > list --dir DIR
         juliet@localhost
         > list --dir DIR/elsewhere

@@ -39,7 +39,7 @@ const LIFE: &[Step] = &[
     ("PUT /rooms/lab/affiliations/ann", r#"{"affiliation": "admin"}"#, 204, ""),
     ("DELETE /groups/1/members/ann", "", 200, r#""remaining":[{"affiliation":"admin","jid":"ann@localhost""#),
     ("DELETE /groups/1/members/ann", "", 404, "is not a member"),
-    ("DELETE /accounts/bob", "", 204, ""),
+    ("DELETE /accounts/bob?now=true", "", 204, ""),
     ("GET /groups/1", "", 200, r#""members":[]"#),
     ("POST /invitations", r#"{"groups": [1, 99]}"#, 404, "there is no group 99"),
     ("POST /invitations", r#"{"groups": [1, 1]}"#, 200, ""),

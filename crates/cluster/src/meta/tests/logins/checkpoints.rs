@@ -7,7 +7,7 @@ use proptest::collection::vec;
 
 use super::*;
 
-const KINDS: u8 = 20;
+const KINDS: u8 = 26;
 
 /// Every kind succeeds if they come in order.
 fn request(meta: &Meta, kind: u8, choice: u8) -> MetaRequest {
@@ -15,6 +15,7 @@ fn request(meta: &Meta, kind: u8, choice: u8) -> MetaRequest {
     let account = jid(&name);
     let admin = jid(&format!("admin{choice}"));
     let now = UnixSeconds(1 + u64::from(choice));
+    let team = meta.teams().named(&name).map_or(0, |team| team.id);
 
     match kind {
         0 => MetaRequest::Account(Admit(account, keys(0), Source::Token(name))),
@@ -54,7 +55,16 @@ fn request(meta: &Meta, kind: u8, choice: u8) -> MetaRequest {
         16 => ConsoleRequest::Revoke(admin).into(),
         17 => MetaRequest::Ban(account, None),
         18 => MetaRequest::CloseReports(account.into(), (choice < 2).then_some(Timestamp(choice.into()))),
-        _ => TeamRequest::Delete(meta.teams().named(&name).map_or(0, |team| team.id)).into(),
+        19 => TeamRequest::Edit(team, TeamEdit { attach: [(account, None)].into(), ..TeamEdit::default() }).into(),
+        20 => TeamRequest::DetachRoom { room: account, created: None }.into(),
+        21 => TeamRequest::Trash { id: team, now: Timestamp(1) }.into(),
+        22 => TeamRequest::SettleRoom { room: account, created: None, is_back: choice < 2 }.into(),
+        23 => TeamRequest::Restore(meta.teams().trashed().next().map_or(0, |trashed| trashed.team.id)).into(),
+        24 => {
+            let action = AccountTrashAction::Delete(DeleteOptions { is_final: choice > 1, erases_files: choice == 1 });
+            AccountTrashRequest { account: admin, action, now: Timestamp(1), may_change_admins: true }.into()
+        }
+        _ => TeamRequest::Delete(team).into(),
     }
 }
 
