@@ -3,7 +3,7 @@
 
 use conclave_xmpp::{Encoded, Jid, Message, MessageKind, PresenceKind, Stanza, StanzaError};
 
-use crate::features::{blocking, last_activity, messages, pep, presence, push, subscription, unavailable};
+use crate::features::{blocking, last_activity, messages, pep, presence, push, subscription, unavailable, wipes};
 use crate::planted::{self, Bug};
 use crate::{AccountStep, Content, Decision, Delivery, Envelope, remote};
 
@@ -84,6 +84,7 @@ impl Decision {
     pub fn inbound(&mut self, from: &Jid, to: &Jid, stanza: &Stanza, encoded: &Encoded) -> Result<(), StanzaError> {
         let account = to.to_bare();
         let exists = self.state.exists(&account, &*self.at.directory);
+        let is_in_trash = self.at.directory.is_in_trash(&account);
         let is_blocked = self.state.blocks_stanza(&account, from, stanza)
             && !is_servers_reply(from, to, stanza)
             && !planted::is(Bug::BlocklistIgnored);
@@ -93,8 +94,12 @@ impl Decision {
                 subscription::refuse(self, &account, &from.to_bare(), &unavailable());
             }
             // An undo must not bring back a subscription that the contact has ended meanwhile.
-            Stanza::Presence(sent) if (exists || self.at.directory.is_in_trash(&account)) && subscription::is_one(sent) => {
+            Stanza::Presence(sent) if (exists || is_in_trash) && subscription::is_one(sent) => {
                 subscription::inbound(self, &account, &from.to_bare(), sent.kind, Some(encoded).filter(|_| !is_blocked));
+            }
+            // Nor must it bring back a message that was retracted meanwhile.
+            Stanza::Message(message) if is_in_trash && !is_blocked && wipes::is_retraction(&account, from, to, message) => {
+                self.note_retraction(&account, from, to, message)?;
             }
             // Anybody can name an author, so an error would tell whom the account blocks.
             Stanza::Message(_) if is_blocked && !is_from_own_room && !self.state.blocks(&account, from) => {}

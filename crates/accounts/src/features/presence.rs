@@ -169,7 +169,8 @@ pub(crate) fn answer_probe(decision: &mut Decision, account: &BareJid, prober: &
         }
     } else if !show_to(decision, account, prober) {
         let stanza = plain(account, PresenceKind::Unavailable);
-        let dated = data.last_activity.map(|last| stanza.with_child(&delay(account.domain(), last.time)));
+        let last_activity = data.last_activity.filter(|_| !decision.at.directory.is_in_trash(account));
+        let dated = last_activity.map(|last| stanza.with_child(&delay(account.domain(), last.time)));
         decision.post(account, [prober.clone()], &Content::Presence(dated.unwrap_or(stanza)));
     }
 }

@@ -70,9 +70,13 @@ impl Undelivered {
     }
 }
 
+pub(crate) fn is_retraction(account: &BareJid, from: &Jid, to: &Jid, message: &Message) -> bool {
+    WipeKey::of_retracted(account, from, to, message).is_some()
+}
+
 impl Decision {
     /// Marks `account`, which sends or receives `message`, if that is a retraction.
-    pub(super) fn note_retraction(
+    pub(crate) fn note_retraction(
         &mut self,
         account: &BareJid,
         from: &Jid,

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Encoded, Feature, Jid, Message, StanzaError, ns};
+use conclave_xmpp::{Encoded, Feature, Jid, Message, StanzaError, ns};
 
 use super::{FileId, FileRecord, FileStage, TrashCause};
 use crate::features::wipes::{conversation, digest};
@@ -75,8 +75,7 @@ impl Decision {
 
     /// The files of an account are in its own shard.
     fn may_count(&self, from: &Jid, shard: u16, link: &FileLink) -> bool {
-        let directory = &self.at.directory;
-        link.change != LinkChange::Added || directory.is_remote(from) || directory.shard_of(&from.to_bare()) == shard
+        link.change != LinkChange::Added || self.at.directory.shard_of(&from.to_bare()) == shard
     }
 
     /// Notes the links in a direct message. This shard has its sender's files.
@@ -96,16 +95,11 @@ impl Decision {
         };
 
         match link.change {
-            LinkChange::Added if self.is_uploader(from, &record.owner) => self.add_link(link, record),
+            LinkChange::Added if from.to_bare() == record.owner => self.add_link(link, record),
             LinkChange::Added => {}
             LinkChange::Retracted => self.remove_link(link, record, TrashCause::Retracted),
             LinkChange::Moderated => self.remove_link(link, record, TrashCause::Moderated),
         }
-    }
-
-    /// A component's domain uploads for all its addresses.
-    fn is_uploader(&self, from: &Jid, owner: &BareJid) -> bool {
-        from.to_bare() == *owner || (self.at.directory.is_remote(from) && from.domain() == owner.as_str())
     }
 
     fn add_link(&mut self, link: &FileLink, record: FileRecord) {

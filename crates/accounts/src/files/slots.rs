@@ -42,6 +42,8 @@ impl Decision {
     ) -> Result<Encoded, StanzaError> {
         let url = terms.url.as_ref().ok_or_else(|| StanzaError::wait("uploads are turned off at the moment"))?;
         let request = iq.payload().ok_or_else(|| bad_request("the IQ must have a <request/>"))?;
+        // The direct messages of a component do not pass this shard, so its links are unknown.
+        let links = (owner.local().is_some() && self.has(Feature::FileTrash)).then(Arc::default);
         let record = FileRecord {
             owner,
             login_version: self.login_version,
@@ -51,7 +53,7 @@ impl Decision {
             media_type: media_type(request)?.into(),
             stage: FileStage::Slot,
             since: self.at.clock,
-            links: self.has(Feature::FileTrash).then(Arc::default),
+            links,
             trashed: None,
         };
         check_quotas(self.state.files.usage(&record.owner), record.size, terms)?;

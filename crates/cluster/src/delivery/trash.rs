@@ -80,7 +80,7 @@ pub const FILE_LINES_MAX: usize = 101;
 pub struct WantedFiles {
     /// The lowest slot.
     pub first: LogPosition,
-    /// Only the files of this name.
+    /// Only the files with this part in their names, in any case.
     pub name: Option<String>,
 }
 

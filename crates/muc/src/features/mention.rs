@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use conclave_xmpp::delay::delay;
 use conclave_xmpp::{
-    BareJid, Element, Feature, Fragment, Head, Jid, Message as MessageStanza, MessageKind, Nick, StanzaName, StanzaWriter, ns,
-    stanza_text,
+    BareJid, Element, Feature, Fragment, Head, Jid, Message as MessageStanza, MessageKind, Nick, StanzaName, StanzaWriter,
+    Timestamp, ns, stanza_text,
 };
 
 use crate::affiliation::{Affiliate, Affiliation};
@@ -34,10 +34,10 @@ impl Room {
     /// because the copies include its stanza id.
     pub fn copies_for_mentioned(&self, message: &Arc<GroupchatMessage>, terms: AbsenceTerms) -> Vec<Letter> {
         let Some(existing) = self.existing.as_deref() else { return Vec::new() };
-        self.copies(message, receivers(self.jid(), existing, &message.content), terms)
+        self.copies(message, receivers(self.jid(), existing, &message.content, Members::Absent), terms)
     }
 
-    /// If `change` is a retraction, copies its `message` for the absent members that the retracted message has mentioned.
+    /// If `change` is a retraction, copies its `message` for the members that the retracted message has mentioned.
     pub fn copies_of_retraction(&self, change: &Change, message: &Arc<GroupchatMessage>, terms: AbsenceTerms) -> Vec<Letter> {
         let (Change::Message(Said { revisions, .. }) | Change::Retract(Retraction { revisions, .. })) = change else {
             return Vec::new();
@@ -50,6 +50,23 @@ impl Room {
         // The copy also reaches members who block the moderator, so it must not carry the moderator's words.
         let content = retraction::announcement(self, existing, &Retraction { reason: None, ..moderation.clone() });
         self.copies(&Arc::new(GroupchatMessage { content, ..GroupchatMessage::clone(message) }), members, terms)
+    }
+
+    /// The same for a purge in a room of the trash, which sends no message of its own.
+    pub fn copies_of_purge(&self, change: &Change, now: Timestamp, terms: AbsenceTerms) -> Vec<Letter> {
+        let Change::Retract(retraction) = change else { return Vec::new() };
+        let notice = GroupchatMessage {
+            room: self.jid().clone(),
+            nick: None,
+            occupant_id: None,
+            id: None,
+            stanza_id: format!("moderated-{}", retraction.id).into(),
+            lang: None,
+            content: Fragment::default(),
+            time: now,
+            dated: false,
+        };
+        self.copies_of_retraction(change, &Arc::new(notice), terms)
     }
 
     /// Whether a moderator retracts the message of somebody else. A member who blocks the moderator has still got that message.
@@ -73,20 +90,30 @@ impl Room {
         let is_unstored = ["no-store", "no-permanent-store"].into_iter().any(|hint| sent.child(hint, ns::HINTS).is_some());
         let forwarded =
             Element::new("forwarded", ns::FORWARD).with_child(delay(self.jid().as_str(), message.time)).with_child(sent);
-        let mut payloads = vec![Element::new("mentions", ns::MENTIONS).with_child(forwarded)];
-        payloads.extend(is_unstored.then(|| Element::new("no-store", ns::HINTS)));
+        let mentions = Element::new("mentions", ns::MENTIONS).with_child(forwarded);
 
-        let copy = |member: BareJid| MessageStanza {
-            head: Head { to: Some(Jid::from(member)), ..Head::default() },
-            kind: MessageKind::Normal,
-            payloads: payloads.clone(),
+        let copy = |member: BareJid| {
+            // An occupant has seen the retraction in the room. Its copy only wipes that of the mention.
+            let is_present = self.existing.as_deref().is_some_and(|existing| !existing.governed_by(&member).is_empty());
+            let hint = (is_unstored || is_present).then(|| Element::new("no-store", ns::HINTS));
+
+            let head = Head { to: Some(Jid::from(member)), ..Head::default() };
+            MessageStanza { head, kind: MessageKind::Normal, payloads: [mentions.clone()].into_iter().chain(hint).collect() }
         };
         members.into_iter().map(|member| Letter { room: self.jid().clone(), message: copy(member), undelivered: None }).collect()
     }
 }
 
+/// Which of the mentioned members count.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Members {
+    Absent,
+    /// An occupant may have got its copy before it joined.
+    All,
+}
+
 /// The members who get a copy of a message with this content, if they may read the room.
-pub(crate) fn receivers(room: &BareJid, existing: &RoomState, content: &Fragment) -> Vec<BareJid> {
+pub(crate) fn receivers(room: &BareJid, existing: &RoomState, content: &Fragment, which: Members) -> Vec<BareJid> {
     if !existing.config.forward_mentions || !content.as_str().contains(ns::REFERENCE) {
         return Vec::new();
     }
@@ -96,7 +123,8 @@ pub(crate) fn receivers(room: &BareJid, existing: &RoomState, content: &Fragment
 
     let mut members = Vec::new();
     for member in message.children().filter_map(|payload| mentioned(room, existing, payload)) {
-        if !members.contains(&member) && members.len() < LETTERS_MAX {
+        let counts = which == Members::All || existing.governed_by(&member).is_empty();
+        if counts && !members.contains(&member) && members.len() < LETTERS_MAX {
             members.push(member);
         }
     }
@@ -108,7 +136,7 @@ pub(crate) fn is_mention(payload: &Element) -> bool {
 }
 
 /// Returns the member to notify of a mention. `reference` names the member by JID or reserved nick. Returns `None` unless the
-/// member is absent and has opted in.
+/// member has opted in.
 fn mentioned(room: &BareJid, existing: &RoomState, reference: &Element) -> Option<BareJid> {
     let uri = reference.attribute("uri").filter(|_| is_mention(reference))?.strip_prefix("xmpp:")?;
     let jid = Jid::parse_lenient(&decoded(uri.split('?').next()?)?).ok()?;
@@ -119,8 +147,7 @@ fn mentioned(room: &BareJid, existing: &RoomState, reference: &Element) -> Optio
     // XEP-0452 §2: a member opts in by registering a nick.
     let opts_in = |affiliate: &Affiliate| affiliate.affiliation >= Affiliation::Member && affiliate.nick.is_some();
     let wants_copies = existing.affiliates.get(&account).is_some_and(|affiliate| opts_in(affiliate));
-    let is_absent = || existing.governed_by(&account).is_empty();
-    (wants_copies && account.local().is_some() && is_absent()).then_some(account)
+    (wants_copies && account.local().is_some()).then_some(account)
 }
 
 /// Percent-decodes a part of a URI (RFC 3986 §2.1).

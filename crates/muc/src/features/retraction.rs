@@ -13,6 +13,7 @@ use conclave_xmpp::{
 use crate::archive::{LookedUp, Lookup, Revision, Tombstone, place_of};
 use crate::change::{Change, Entry, Retracted, Retraction, Said, Slowed};
 use crate::effect::{Audience, Effect, GroupchatMessage, What};
+use crate::features::mention::Members;
 use crate::features::{admin, correction, history, mention, message};
 use crate::occupant::Occupant;
 use crate::planted::{self, Bug};
@@ -148,15 +149,16 @@ fn left_to_wipe(room: &BareJid, existing: &RoomState, id: &str, found: Vec<Revis
     Some(Wipe { id: revisions.first()?.stanza_id.clone(), revisions })
 }
 
-/// The maximum number of absent members who get a copy of one retraction. Their JIDs must fit into its log entry.
+/// The maximum number of members who get a copy of one retraction. Their JIDs must fit into its log entry.
 const MENTIONED_MAX: usize = 50;
 
 fn to_wipe(room: &BareJid, existing: &RoomState, revisions: Vec<Revision>, context: &Context) -> Vec<Retracted> {
+    let members = if context.service.has(Feature::DirectWipes) { Members::All } else { Members::Absent };
     let mut told = BTreeSet::new();
     let to_log = |revision: Revision| {
         let id_digests = correction::id_digests(existing, &revision, context);
         let content = revision.content.filter(|_| context.service.has(Feature::LastingRetractions));
-        let mut mentioned = content.map(|content| mention::receivers(room, existing, &content)).unwrap_or_default();
+        let mut mentioned = content.map(|content| mention::receivers(room, existing, &content, members)).unwrap_or_default();
         mentioned.retain(|member| told.len() < MENTIONED_MAX && told.insert(member.clone()));
         Retracted { mentioned, id_digests, ..revision.message }
     };

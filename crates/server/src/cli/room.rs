@@ -23,6 +23,7 @@ use crate::admin::{RoomChanged, SocketRequest};
 use crate::args::{AsJson, ListArgs, NodeArgs, WhichNode, WithJson};
 use crate::cli::listing::json;
 use crate::cli::trash;
+use crate::complaint::complain;
 use crate::terminal;
 
 #[derive(Subcommand, Clone, Debug)]
@@ -156,8 +157,21 @@ fn change(node: &WhichNode, request: &impl SocketRequest<Output = RoomChanged>, 
     Ok(terminal::line(&format!("{room}{done}")))
 }
 
-/// An empty room ends when it stops being persistent.
+/// The options by which a room limits its archive.
+pub(super) const ROOM_LIMITS: [&str; 2] = ["archivedays", "archivemessages"];
+
 fn set(node: &WhichNode, request: &RoomSet) -> Result<String, CliError> {
+    let output = set_options(node, request)?;
+
+    let is_limit = |name: &str| ROOM_LIMITS.iter().any(|limit| name.ends_with(limit));
+    if request.options.iter().any(|(name, values)| is_limit(name) && values.iter().any(|value| !matches!(&**value, "" | "0"))) {
+        complain(&"the room hides the messages beyond its limits now, and erases them after `undo_hours` unless you raise those");
+    }
+    Ok(output)
+}
+
+/// An empty room ends when it stops being persistent.
+fn set_options(node: &WhichNode, request: &RoomSet) -> Result<String, CliError> {
     if !request.options.keys().any(|name| name.ends_with("persistentroom")) {
         return change(node, request, " changed");
     }

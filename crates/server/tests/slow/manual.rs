@@ -80,6 +80,7 @@ const BACKUPS: &[Procedure] = &[
     Procedure("Turn direct messages off", accounts::close_direct_messages),
     Procedure("New rooms", rooms::set_defaults),
     Procedure("Guests", rooms::admit_guests),
+    Procedure("Limit a room's archive", rooms::limit),
     Procedure("Destroy a room", rooms::destroy),
     Procedure("I have made a mistake", rooms::undo),
     Procedure("Backups", backups::create),
@@ -101,6 +102,8 @@ const EXCEPTIONS: &[(&str, &str)] = &[
     ("Restore a backup", "conclave audit --backup"),
     // This needs uploads: see the quick tests `files`.
     ("A spam wave", "conclave file delete "),
+    // This needs a bucket: see the quick tests `bucket`.
+    ("Restore with files", "conclave settings set files_s3_deletes"),
     // This opens an editor.
     ("Files in a backup", "systemctl edit "),
     // The way out is the salvage above. The test `old_disks` of `raft` brings the situation about.

@@ -124,6 +124,10 @@ pub(crate) fn send_last_items(decision: &mut Decision, account: &BareJid, to: &J
 
 /// Sends the last items of the nodes that `is_due` picks by name and option, to those of `to` that may read them.
 pub(crate) fn send_due_items(decision: &mut Decision, account: &BareJid, to: &[Jid], is_due: impl Fn(&str, LastItem) -> bool) {
+    if decision.at.directory.is_in_trash(account) {
+        return;
+    }
+
     let data = decision.data(account);
     let mut room = LAST_ITEMS_BYTES_MAX;
     for (node, config) in data.nodes.entries() {

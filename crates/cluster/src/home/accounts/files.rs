@@ -74,7 +74,8 @@ impl Accounts {
     /// Lists the files in the trash. The answer waits for the entries in flight.
     pub fn list_trashed_files(home: &mut HomeContext, wanted: &WantedFiles, asking: Asking<'_>) {
         let files = home.speculative_accounts().files.trashed_from(wanted.first);
-        let named = files.filter(|(_, record)| wanted.name.as_deref().is_none_or(|name| *record.name == *name));
+        let part = wanted.name.as_deref().map(str::to_lowercase);
+        let named = files.filter(|(_, record)| part.as_ref().is_none_or(|part| record.name.to_lowercase().contains(part)));
 
         let line = |(id, record): (FileId, &FileRecord)| {
             let left_ms = home.shared.cutoffs.left_ms(ClockTime(record.trashed?.since), home.shared.clock);

@@ -1,14 +1,16 @@
 //! A purge searches and retracts in the rooms of the trash too. Otherwise an undo would bring the purged messages back.
 
 use conclave_muc::service_request::trash_id;
-use conclave_muc::{Change, Context, Effect, Outcome, RoomRequest};
+use conclave_muc::{AbsenceTerms, Change, Context, Effect, Outcome, RoomRequest};
 use conclave_xmpp::{Condition, Stanza, StanzaError};
 
 use super::{Rooms, ToRoom};
 use crate::delivery::request::{Request, RequestKind};
 use crate::home::accounts::{Accounts, Decided};
 use crate::home::answers::Asking;
+use crate::home::barrier::Unlogged;
 use crate::home::context::HomeContext;
+use crate::home::teams::AttachedTeams;
 use crate::shard::entry::TrashChange;
 
 /// The id of the room in the trash to which the service has sent `request`. `None` for all other requests.
@@ -55,7 +57,15 @@ impl Rooms {
                 if let Err(error) = accounts.post_links(home, &links) {
                     return home.refuse(jid, stanza, asking, &error);
                 }
+
+                let teams = AttachedTeams { teams: &home.shared.directory.teams, room: &room };
+                let terms = AbsenceTerms { teams: &teams, guards_joins: home.shard.backend_settings().guarded_joins.covers(jid) };
+                let letters = room.copies_of_purge(&change, context.now, terms);
+
                 self.trash.propose(home, TrashChange::Edit { id, room: jid.clone(), change: change.into() });
+                if !letters.is_empty() {
+                    home.queue(Unlogged { letters, ..Unlogged::default() });
+                }
 
                 let Stanza::Iq(iq) = &**stanza else { return home.done(asking) };
                 home.answer(jid, vec![Effect::answer(&asking.request.session, iq.result(None))], asking);

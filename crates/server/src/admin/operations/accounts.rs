@@ -136,7 +136,7 @@ impl UserList {
         let records = meta.teams().name_records(Bound::Excluded(BareJid::from_stored(self.after.as_deref().unwrap_or_default())));
         let matches = |name: &FullName| searchable(name.as_str()).contains(&part);
         let found = records.filter(|(_, record)| record.full_name.as_ref().is_some_and(matches));
-        found.map(|(jid, _)| jid).filter(|jid| meta.accounts().trashed(jid).is_none()).cloned().take(LIST_MAX + 1).collect()
+        found.map(|(jid, _)| jid).filter(|jid| meta.accounts().trashed(jid).is_none()).take(LIST_MAX + 1).cloned().collect()
     }
 }
 

@@ -56,6 +56,10 @@ pub struct Purge {
     /// The reason shown to the occupants
     #[schemars(with = "Option<ReasonText>", extend("example" = "spam"))]
     pub reason: Option<String>,
+    /// Leave the rooms alone, and only wipe the sender's undelivered direct messages
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(extend("example" = false, "x-logged" = true))]
+    pub only_undelivered: bool,
 }
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
@@ -70,6 +74,9 @@ pub struct SenderPage {
 pub struct PurgePage {
     /// The messages that this call has retracted. A page can be empty although more follow
     pub retracted: Vec<RetractedMessage>,
+    /// Whether this call has wiped the undelivered direct messages too. The first call without `room` does
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_wiped_undelivered: bool,
     #[serde(flatten)]
     pub end: StepEnd,
 }
@@ -133,6 +140,7 @@ impl fmt::Display for SenderMessages {
 impl Operation for Purge {
     fn audit(&self) -> Audit {
         match self.messages.cursor {
+            None if self.only_undelivered => Audit::Always(format!("wipe the undelivered ones of {}", self.messages)),
             None => Audit::Always(format!("begin to retract {}", self.messages)),
             Some(_) => Audit::Step(format!("continue to retract {}", self.messages)),
         }
@@ -145,7 +153,11 @@ impl Operation for Purge {
         }
 
         let mut scan = Scan::begin(self.messages.clone(), RETRACTIONS_MAX, context.node()).await?;
-        undelivered::wipe(&self.messages, context.node()).await?;
+        let has_wiped_undelivered = undelivered::wipe(&self.messages, context.node()).await?;
+        if self.only_undelivered {
+            let end = StepEnd { failures: Vec::new(), next: None };
+            return Ok(PurgePage { retracted: Vec::new(), has_wiped_undelivered, end });
+        }
 
         let mut retracted = Vec::new();
         let outcome = retract_all(&mut scan, self.reason, &mut retracted, context.node()).await;
@@ -154,7 +166,7 @@ impl Operation for Purge {
         if retracted.is_empty() {
             outcome?;
         }
-        Ok(PurgePage { retracted, end: scan.end() })
+        Ok(PurgePage { retracted, has_wiped_undelivered, end: scan.end() })
     }
 }
 

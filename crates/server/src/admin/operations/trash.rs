@@ -72,7 +72,7 @@ pub struct TrashItems {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<TrashKind>", extend("example" = "room"))]
     pub kind: Option<String>,
-    /// Only the items that had this name or address. They are not measured, so `bytes` is 0
+    /// Only the items that had this name or address; for files, a part of the name is enough. Rooms are then not measured
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Address>", extend("example" = "garden"))]
     pub name: Option<String>,
@@ -119,7 +119,7 @@ fn position_of_cursor(after: &str) -> Result<usize, AdminError> {
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TrashUndo {
-    /// The id of an item, the address of a room or an account, or the name of a group or a setting
+    /// The id of an item, the address of a room or an account, or the name of a group, a file or a setting
     #[schemars(with = "TrashItemName")]
     pub item: String,
 }
@@ -181,6 +181,10 @@ async fn find(context: &AdminContext<'_>, item: &str) -> Result<Found, AdminErro
 
     let mut named = Vec::new();
     for &kind in KINDS.iter().filter(|kind| may_see(context, **kind)) {
+        // A file that a user has called `garden` must not get in the way of the room's undo.
+        if kind.has_names_of_users() && !named.is_empty() {
+            continue;
+        }
         named.extend(kind.named(node, item).await?.into_iter().map(|line| Found { kind, line }));
     }
 

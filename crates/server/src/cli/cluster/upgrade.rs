@@ -13,6 +13,7 @@ use crate::admin::operations::cluster::Upgrade;
 use crate::admin::operations::rooms::RoomList;
 use crate::args::WhichNode;
 use crate::cli::listing;
+use crate::cli::room::ROOM_LIMITS;
 use crate::cli::setup::{self, Retention};
 use crate::complaint::complain;
 use crate::terminal;
@@ -45,6 +46,11 @@ fn report_retention(node: &WhichNode) -> Result<(), CliError> {
     match Limit::UndoHours.value_in(&settings).unwrap_or_default() {
         0 => complain(&"the trash is off, as this node's settings ask; `conclave settings set undo_hours 72` turns it on"),
         hours => complain(&format!("the trash is on: whatever ends can be undone for {hours} h (`undo_hours`)")),
+    }
+
+    let defaults = settings.get("room_defaults");
+    if defaults.is_some_and(|defaults| ROOM_LIMITS.iter().any(|limit| defaults.contains(limit))) {
+        complain(&"in new rooms, the limits in `room_defaults` now erase the messages that they hide");
     }
     report_hiding_rooms(node)
 }

@@ -36,7 +36,7 @@ pub struct PurgeArgs {
     /// No messages after this time
     #[arg(long, value_name = "TIME", value_parser = time)]
     until: Option<String>,
-    /// Retract the messages, ten a second. This cannot be undone
+    /// Retract the messages, ten a second. Without a room, also wipe the sender's undelivered direct messages. This cannot be undone
     #[arg(long)]
     yes: bool,
     /// The reason shown to the occupants
@@ -71,6 +71,9 @@ impl PurgeArgs {
             print(out, &format!("retracted {messages} messages"))?;
         } else if !self.json {
             print(out, &format!("found {messages} messages; --yes retracts them"))?;
+            if self.rooms.is_empty() {
+                complain(&"--yes also wipes the sender's undelivered direct messages of that period, which no command lists");
+            }
         }
         if failures > 0 {
             return Err(CliError::Refused("not everything could be read or retracted; repeating the command is safe".to_owned()));
@@ -123,7 +126,12 @@ impl PurgeArgs {
             return Ok(page.end);
         }
 
-        let page = ask_with_retries(node, &Purge { messages: step.clone(), reason: self.reason.clone() })?;
+        let page =
+            ask_with_retries(node, &Purge { messages: step.clone(), reason: self.reason.clone(), only_undelivered: false })?;
+        if page.has_wiped_undelivered {
+            complain(&"the sender's undelivered direct messages of that period are wiped at their recipients");
+        }
+
         totals.messages += page.retracted.len();
         if let Some(last) = page.retracted.last() {
             print(out, &format!("retracted {} so far, now in {}", totals.messages, last.room))?;

@@ -64,8 +64,11 @@ pub fn delete(site: &mut Site, section: &Section) {
     site.run(1, &section.script("session end").with("JID", "mercutio@localhost"));
     client.until("</stream:stream>");
 
-    site.run(1, &section.script("user del").with("NAME", "mercutio"));
-    assert!(!site.run(1, "conclave user list").contains("mercutio"));
+    for (command, is_listed) in [("user del", false), ("trash undo", true)] {
+        site.run(1, &section.script(command).with("NAME", "mercutio"));
+        assert_eq!(site.run(1, "conclave user list").contains("mercutio"), is_listed, "{command}");
+    }
+    site.run(1, "conclave user del mercutio --now");
 }
 
 pub fn import(site: &mut Site, section: &Section) {

@@ -55,6 +55,13 @@ pub fn admit_guests(site: &mut Site, section: &Section) {
     site.run(MACHINE, &section.script("guests").with("lobby", "garden"));
 }
 
+pub fn limit(site: &mut Site, section: &Section) {
+    site.run(1, &section.script("room set"));
+
+    let options = site.run(1, "conclave room set garden");
+    assert!(options.contains("10000"), "{options}");
+}
+
 pub fn destroy(site: &mut Site, section: &Section) {
     site.run(MACHINE, &section.script("room destroy"));
     site.client(MACHINE).ask(&join("garden", "Ada"), "<gone");

@@ -8,10 +8,10 @@ use super::SenderMessages;
 use super::scan::parse_sender;
 use crate::admin::AdminError;
 
-/// Does nothing unless this is the first step of a purge of all rooms.
-pub(super) async fn wipe(asked: &SenderMessages, node: &Node) -> Result<(), AdminError> {
+/// Does nothing, and returns false, unless this is the first step of a purge of all rooms.
+pub(super) async fn wipe(asked: &SenderMessages, node: &Node) -> Result<bool, AdminError> {
     if asked.cursor.is_some() || asked.room.is_some() || !node.hub.service().has(Feature::DirectWipes) {
-        return Ok(());
+        return Ok(false);
     }
 
     let invalid = |name: &str| AdminError::invalid(format!("`{name}` must be a time such as 2036-01-31T14:05:09Z"));
@@ -21,6 +21,6 @@ pub(super) async fn wipe(asked: &SenderMessages, node: &Node) -> Result<(), Admi
 
     match node.hub.purge_undelivered(&purged).await.first() {
         Some(shard) => Err(AdminError::unavailable(format!("the home of shard {shard} is not responding; retry"))),
-        None => Ok(()),
+        None => Ok(true),
     }
 }

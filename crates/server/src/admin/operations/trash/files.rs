@@ -58,9 +58,12 @@ impl Kind for Files {
         Ok(with_id(node, id).await?.as_ref().and_then(Trashed::line))
     }
 
-    /// Users choose these names. So a file called `garden` must not get in the way of the room's undo.
-    async fn named(&self, _: &Node, _: &str) -> AdminResult<Vec<TrashLine>> {
-        Ok(Vec::new())
+    /// The list takes any part of a name.
+    async fn named(&self, node: &Node, name: &str) -> AdminResult<Vec<TrashLine>> {
+        let selection = Selection { after: None, name: Some(name), wanted: usize::MAX, with_temporary: false };
+        let mut lines = self.list(node, &selection).await?;
+        lines.retain(|line| line.name == name);
+        Ok(lines)
     }
 
     async fn undo(&self, context: &AdminContext<'_>, id: &str) -> AdminResult<String> {

@@ -82,8 +82,14 @@ fn line(node: &Node, Overdue { limit, hold, bytes }: &Overdue) -> Option<TrashLi
 
 /// Sets a lowered limit back. A node that is down must not prevent that, so the samples of the others decide then.
 async fn undo(node: &Node, limit: Limit) -> Result<String, AdminError> {
-    let (key, value) = (limit.key(), node.erasure.value_of(limit));
     let described = node.erasure.describe(true, &[]).await;
+
+    // A number would end the tie between the two settings.
+    let of_messages = described.overdue.get(&Limit::ArchiveDays).map(|overdue| overdue.hold.cause);
+    let has_followed = follows_archive(node, limit) && matches!(of_messages, Some(HoldCause::Lowered(_)));
+    let limit = if has_followed { Limit::ArchiveDays } else { limit };
+
+    let (key, value) = (limit.key(), node.erasure.value_of(limit));
     let hold = described.overdue.get(&limit).filter(|overdue| line(node, overdue).is_some()).map(|overdue| overdue.hold);
 
     let is_lowered = hold.is_some_and(|hold| matches!(hold.cause, HoldCause::Lowered(_)));

@@ -135,7 +135,7 @@ impl Trashed {
         match (end.cause, &end.actor) {
             (EndCause::Destroyed, Some(actor)) => format!("destroyed by {actor} at {time}"),
             (EndCause::Destroyed, None) => format!("destroyed at {time}"),
-            (EndCause::Emptied, Some(actor)) => format!("left empty and not persistent by {actor} at {time}"),
+            (EndCause::Emptied, Some(actor)) => format!("not persistent, and ended by {actor} at {time}"),
             (EndCause::Emptied, None) => format!("empty and not persistent at {time}"),
             (EndCause::TombstoneEnded, _) => format!("its kept archive ended at {time}"),
         }

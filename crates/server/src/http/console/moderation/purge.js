@@ -56,6 +56,15 @@ export async function retractMessages(sender, hits, reason, goesOn) {
   return failures;
 }
 
+/**
+ * Returns false if the cluster's feature level is too low.
+ * @param {string} sender @param {string} since @returns {Promise<boolean>}
+ */
+export async function wipeUndelivered(sender, since) {
+  const page = await call("DELETE", path`/accounts/${sender}/messages` + query({ since, only_undelivered: "true" }));
+  return page.has_wiped_undelivered ?? false;
+}
+
 /** @param {Hit} hit */
 export function isLeft({ message }) {
   return !message.retracted;

@@ -12,7 +12,7 @@ import { notify, warn } from "../ui/notice.js";
 import { banner, button, card, empty, heading, itemLink, row, small } from "../ui/widgets.js";
 import { banStatus } from "./bans.js";
 import { messageCell } from "./message.js";
-import { findMessages, isLeft, retractMessages, roomsOf } from "./purge.js";
+import { findMessages, isLeft, retractMessages, roomsOf, wipeUndelivered } from "./purge.js";
 
 /** @import { Failure, Hit } from "./purge.js" */
 
@@ -73,19 +73,20 @@ function search(jid) {
       return results.isConnected;
     });
 
-    fill(results, preview(jid, await found.finally(() => fill(results))));
+    fill(results, preview(jid, since, await found.finally(() => fill(results))));
   });
   return [el("div", { class: "padded filters" }, filters), results];
 }
 
 /**
  * A retracted hit keeps the buttons for its files, whose links the archive no longer has.
- * @param {string} jid @param {Awaited<ReturnType<typeof findMessages>>} found
+ * @param {string} jid @param {string} since @param {Awaited<ReturnType<typeof findMessages>>} found
  */
-function preview(jid, { hits, failures, isComplete }) {
+function preview(jid, since, { hits, failures, isComplete }) {
   const summary = loader(async () => {
     const left = hits.filter(isLeft);
     const action = may("moderate") && left.length > 0 && button("Retract all", () => purge(jid, left), { kind: "danger" });
+    const wipe = may("moderate") && button("Wipe undelivered direct messages", () => purgeUndelivered(jid, since));
     const total = left.length === hits.length ? extent(hits) : `${extent(hits)}, ${number(hits.length - left.length)} retracted`;
 
     return el(
@@ -93,7 +94,7 @@ function preview(jid, { hits, failures, isComplete }) {
       { class: "stack padded" },
       failures.length > 0 && banner(`Some rooms could not be read. ${describe(failures)}`, "bad"),
       !isComplete && banner("There may be more. Search again after you have retracted these.", "warn"),
-      row(el("b", {}, `Found ${total}.`), action),
+      row(el("b", {}, `Found ${total}.`), action, wipe),
     );
   });
 
@@ -125,6 +126,20 @@ function purge(jid, hits) {
       const left = hits.filter(isLeft);
       if (left.length || failures.length) warn(`Not retracted: ${extent(left)}. ${describe(failures)}`);
       else notify(`Retracted ${extent(hits)}.`);
+    },
+  });
+}
+
+/** @param {string} jid @param {string} since */
+function purgeUndelivered(jid, since) {
+  ask({
+    title: "Wipe the undelivered direct messages?",
+    text: `Nobody gets what ${jid} has sent in this period, unless a device has it already. This cannot be undone.`,
+    verb: "Wipe",
+    danger: true,
+    async submit() {
+      if (await wipeUndelivered(jid, since)) notify("They are wiped.");
+      else warn("Nothing is wiped. Finish the upgrade of the cluster first.");
     },
   });
 }

@@ -4,7 +4,7 @@ import { call, get, getPage, isTransient, path } from "../api.js";
 import { may } from "../session.js";
 import { ask } from "../ui/dialog.js";
 import { el } from "../ui/dom.js";
-import { checkbox, searchBox } from "../ui/fields.js";
+import { checkbox, field, searchBox, select } from "../ui/fields.js";
 import { bytes, duration, plural, sentence } from "../ui/format.js";
 import { loader, pagedList } from "../ui/loader.js";
 import { notify } from "../ui/notice.js";
@@ -36,16 +36,21 @@ const HOUR_SECONDS = 3600;
 
 export function trashPage() {
   // A search measures nothing.
-  const search = searchBox("The name of an item", () => list.restart());
+  const search = searchBox("The whole name of an item", () => list.restart());
   const name = () => search.value.trim();
 
   const temporary = checkbox("Show temporary rooms", "temporary");
-  const showsTemporary = () => temporary.querySelector("input")?.checked || undefined;
+  const showsTemporary = () => temporary.querySelector("input")?.checked ?? false;
   temporary.addEventListener("change", () => list.restart());
+
+  const kinds = Object.fromEntries(Object.entries(KINDS).map(([key, { label }]) => [key, label]));
+  const kind = select("kind", { "": "All kinds", ...kinds });
+  kind.addEventListener("change", () => list.restart());
+  const filters = el("div", { class: "padded filters" }, row(field("Kind", kind), temporary));
 
   const list = pagedList({
     columns: ["Item", "Kind", "Size", "Time left", "Actions"],
-    fetch: (paging) => getPage("/trash", "items", { ...paging, name: name(), temporary: showsTemporary() }),
+    fetch: (paging) => getPage("/trash", "items", { ...paging, name: name(), kind: kind.value, temporary: String(showsTemporary()) }),
     /** @param {TrashItem} item */
     cells: (item) => cells(item, name() || !KINDS[item.kind].hasSize ? "" : sizeOf(item)),
     whenEmpty: () =>
@@ -57,7 +62,7 @@ export function trashPage() {
   return [
     heading("Trash", "Rooms that have ended, deleted accounts, groups and files, and data beyond a lowered limit."),
     loader(offer).element,
-    card("Waiting for erasure", [temporary, list.element], search),
+    card("Waiting for erasure", [filters, list.element], search),
   ];
 }
 
