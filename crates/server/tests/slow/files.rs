@@ -213,9 +213,10 @@ fn a_backup_has_the_records_and_by_default_the_bytes() {
     };
 
     let earlier = dir.path().join("earlier");
-    fs::write(&earlier, "an earlier backup").unwrap();
+    node.admin().run(&format!("backup create {} --no-files", earlier.display())).success();
+    let earlier_bytes = fs::read(&earlier).unwrap();
     node.admin().fails(&format!("backup create {}", earlier.display()), "earlier.incomplete");
-    assert_eq!(fs::read_to_string(&earlier).unwrap(), "an earlier backup");
+    assert!(fs::read(&earlier).unwrap() == earlier_bytes);
     CONCLAVE.command(&["backup", "check"]).arg(dir.path().join("earlier.incomplete")).execute().failure();
 
     let whole = restored(whole_dir.path(), &["--accept-loss"], "the backup lacks 1 of 2 files");

@@ -148,7 +148,7 @@ fn chat_goes_on_without_the_directory_and_a_reused_name_inherits_nothing() {
     slapd.run_with_new_entries();
     assert_eq!([site.plain("bob", PASSWORD), site.plain("ann", PASSWORD)], ["bob", REFUSED]);
     assert!(site.user("export ann").success().contains("The first Ann"));
-    site.user("del ann").success();
+    site.user("del ann --now").success();
     assert_eq!(site.plain("ann", PASSWORD), "ann");
     assert!(!site.user("export ann").success().contains("The first Ann"));
 }
