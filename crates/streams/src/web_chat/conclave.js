@@ -402,6 +402,17 @@ function forgetLoginWithSession({ api, state }) {
 }
 
 /**
+ * A confirmation takes the Enter key of the whole window, and never gives it back. The form after a logout would ignore the key.
+ * The dialog has a listener of its own.
+ */
+function keepEnterKey() {
+  document.addEventListener("show.bs.modal", ({ target }) => {
+    const dialog = /** @type {HTMLElement & { onKeyDown: EventListener }} */ (target);
+    if (dialog.matches("converse-confirm-modal")) window.removeEventListener("keydown", dialog.onKeyDown);
+  });
+}
+
+/**
  * Converse's SCRAM lacks SASLprep (RFC 5802 §2.2), so a password with "´" or "²" would fail. PLAIN must send it as typed.
  * @param {Client} client
  */
@@ -473,6 +484,7 @@ const PATCHES = [
   keepLoginOutOfForm,
   forgetLoginWithSession,
   forgetArchivedMessages,
+  keepEnterKey,
   preparePasswords,
   markWhatIsRead,
   nameAbsentMembers,

@@ -47,6 +47,8 @@ pub enum Grant {
     Archive,
     Mention,
     Entry,
+    /// The first session asks for a room token. It precedes the entry by a token, which makes a member.
+    NewToken,
     /// A room token that the subject has issued. A second address tries it.
     OwnToken,
     /// A room token that the owner has issued before the sanction.
@@ -62,8 +64,6 @@ pub enum Grant {
     /// A subscription request of the subject, which each login of its receiver gets.
     StoredRequest,
     UploadSlot,
-    /// The first session asks for a room token.
-    NewToken,
     /// The first session asks for an upload slot.
     NewSlot,
     /// The first session sets a password.
@@ -79,6 +79,7 @@ pub const GRANTS: [Grant; 20] = [
     Grant::Archive,
     Grant::Mention,
     Grant::Entry,
+    Grant::NewToken,
     Grant::OwnToken,
     Grant::OlderToken,
     Grant::Presence,
@@ -88,7 +89,6 @@ pub const GRANTS: [Grant; 20] = [
     Grant::RelayedInvitation,
     Grant::StoredRequest,
     Grant::UploadSlot,
-    Grant::NewToken,
     Grant::NewSlot,
     Grant::PasswordChange,
 ];
