@@ -87,6 +87,16 @@ fn a_retraction_follows_the_mention_once() {
 }
 
 #[test]
+fn a_retraction_follows_the_mention_of_a_member_who_has_joined_since() {
+    let mut stage = with_members();
+    stage.play(&say(&["xmpp:gus@h"]));
+    stage.play(&join("gus", "Gus T"));
+
+    let script = moderate("owner", &stage.kept[0].message.stanza_id);
+    assert!(stage.play(&script).contains("</mentions><no-store "));
+}
+
+#[test]
 fn the_copy_of_a_message_that_is_not_stored_is_not_stored_either() {
     let script = say(&["xmpp:gus@h"]).replace("<body>", "<no-permanent-store xmlns='urn:xmpp:hints'/><body>");
     assert!(with_members().play(&script).contains("</mentions><no-store "));

@@ -96,3 +96,19 @@ fn a_request_to_an_account_that_is_missing_or_just_deleted_is_denied() {
         lacks(&world.ask("ann/1", ROSTER), "ask=");
     }
 }
+
+#[test]
+fn the_items_of_an_account_in_the_trash_reach_no_contact() {
+    let mut world = World::with(&["ann/1", "bob/1"]);
+    world.befriend("ann/1", "bob/1");
+    world.ask("bob/1", &publish("place", "current", "<place xmlns='x'>Verona</place>", &[]));
+    world.log_out("bob/1");
+
+    for is_trashed in [true, false] {
+        world.set_trashed("bob", is_trashed);
+        world.log_in("ann/2");
+        world.send_all("ann/2", wanting("place"));
+        assert_eq!(world.read("ann/2").contains("Verona"), !is_trashed);
+        world.log_out("ann/2");
+    }
+}

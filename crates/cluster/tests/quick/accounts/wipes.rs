@@ -113,6 +113,20 @@ fn a_retraction_removes_an_unarchived_offline_message() {
 }
 
 #[test]
+fn a_retraction_reaches_an_account_in_the_trash() {
+    let mut world = World::with(&["ann/1"]);
+    world.send_all("ann/1", [chat("bob", "secret"), chat("bob", "kept")]);
+    world.release();
+
+    world.set_trashed("bob", true);
+    world.send("ann/1", &retraction("bob", "secret"));
+    world.release();
+
+    world.set_trashed("bob", false);
+    assert_eq!(bodies(&visit(&mut world)), ["kept"]);
+}
+
+#[test]
 fn a_login_waits_for_the_wipe() {
     let mut world = World::with(&["ann/1"]);
     world.held.push((1, Lane::Disk));

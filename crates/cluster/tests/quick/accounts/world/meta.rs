@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
-use conclave_accounts::{Account, AccountChange, Accounts};
+use conclave_accounts::{Account, AccountChange, Accounts, Trashed};
 use conclave_cluster::home::Directory;
 use conclave_cluster::meta::{Deletion, FullName, NameRecord, OpenDeletions, Team, TeamChange, TeamEdit, TeamId, Teams};
 use conclave_cluster::{Lives, ShardMap};
@@ -55,6 +55,16 @@ impl World {
 
         self.meta.accounts.apply(&AccountChange::Put(account(name), changed));
         self.spread_meta();
+    }
+
+    /// Puts an account into the trash, or takes it out.
+    pub fn set_trashed(&mut self, name: &str, is_trashed: bool) {
+        let trashed = is_trashed.then_some(Trashed { since: self.context.now, erases_files: false, is_by_user: false });
+        let changed = Account { trashed, ..self.meta.accounts.holder(&account(name)).unwrap().clone() };
+
+        self.meta.accounts.apply(&AccountChange::Put(account(name), changed));
+        self.spread_meta();
+        self.settle();
     }
 
     pub fn delete(&mut self, name: &str) {
