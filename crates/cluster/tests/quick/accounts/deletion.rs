@@ -100,7 +100,7 @@ fn a_request_to_an_account_that_is_missing_or_just_deleted_is_denied() {
 #[test]
 fn the_items_of_an_account_in_the_trash_reach_no_contact() {
     let mut world = World::with(&["ann/1", "bob/1"]);
-    world.befriend("ann/1", "bob/1");
+    world.befriend("ann", "bob");
     world.ask("bob/1", &publish("place", "current", "<place xmlns='x'>Verona</place>", &[]));
     world.log_out("bob/1");
 
