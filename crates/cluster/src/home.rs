@@ -112,6 +112,8 @@ pub enum Notice {
     AbuseReported(Box<Report>),
     /// Add a row to the audit trail.
     PrivilegeUsed(Box<conclave_muc::PrivilegeUse>),
+    /// Write this to the node's log.
+    OwnerActed(Box<conclave_muc::OwnerAction>),
 }
 
 /// The settings of the service that the home needs.

@@ -76,6 +76,8 @@ pub enum ServiceRequest {
     },
     /// Send a search or a retraction to the room with this id in the trash. Since feature level 22.
     InTrash(u64, Box<ServiceRequest>),
+    /// Return the [`Preview`] of an `Affiliate` or a `Configure`, and change nothing. Since feature level 22.
+    Preview(Box<ServiceRequest>),
     /// Set several affiliations, given as `<item/>` elements of §9.
     SetItems(Vec<Element>),
     /// Replace the vCard.
@@ -243,6 +245,10 @@ impl ServiceRequest {
                 let (kind, payload) = request.payload();
                 (kind, payload.with("trashed", &id.to_string()))
             }
+            ServiceRequest::Preview(request) => {
+                let (kind, payload) = request.payload();
+                (kind, own("preview").with_child(payload))
+            }
             ServiceRequest::SetItems(items) => {
                 (IqKind::Set, Element::new("query", ns::MUC_ADMIN).with_children(items.iter().cloned()))
             }
@@ -359,6 +365,28 @@ impl Listed {
             until: item.child("ends", ns::MODERATION).and_then(|ends| Timestamp::parse(ends.attribute("at")?)),
         };
         items.map(line).collect()
+    }
+}
+
+/// What a request would replace.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Preview {
+    /// Whether it would change anything.
+    pub changes: bool,
+    /// The present affiliation of its account or domain, if that has one.
+    pub affiliation: Option<Listed>,
+    /// The present values of the options that it would change.
+    pub options: Vec<ShownOption>,
+}
+
+impl Preview {
+    /// Reads the answer to [`ServiceRequest::Preview`].
+    pub fn read(answer: &Element) -> Preview {
+        Preview {
+            changes: answer.attribute("changes").is_some(),
+            affiliation: Listed::read(answer).pop(),
+            options: ShownOption::read(answer),
+        }
     }
 }
 

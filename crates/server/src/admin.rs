@@ -11,6 +11,7 @@ pub mod client;
 pub mod cluster;
 mod cluster_of_node;
 pub(crate) mod disk_pressure;
+mod effect;
 mod error;
 pub mod events;
 mod feed;
@@ -39,6 +40,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 pub(crate) use changes::Audit;
+pub use effect::Effect;
 pub use error::{AdminError, AdminResult, Reason};
 pub use feed::event_json::EventJson;
 pub use operation::Request;

@@ -314,6 +314,8 @@ features! {
     FileTrash = 22,
     /// Limits of rooms that erase, and purges in the trash.
     RoomTrimming = 22,
+    /// Previews of a room's changes, and the audit rows of batches and of requests that changed nothing.
+    Effects = 22,
 }
 
 impl Feature {

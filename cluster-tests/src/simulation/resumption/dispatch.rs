@@ -42,7 +42,7 @@ impl Process {
             }
             Dispatch::Notice(Notice::Copies(copies)) => unreachable!("no member wishes for copies, but a home sends {copies:?}"),
             Dispatch::Notice(Notice::Bounce(bounce)) => self.bounce(bounce),
-            Dispatch::Notice(Notice::AbuseReported(_) | Notice::PrivilegeUsed(_)) => {}
+            Dispatch::Notice(Notice::AbuseReported(_) | Notice::PrivilegeUsed(_) | Notice::OwnerActed(_)) => {}
             Dispatch::Notice(Notice::AskMeta(request)) => unreachable!("this meta has no groups, but a home asks {request:?}"),
             Dispatch::Notice(Notice::Cleared(account, number)) => {
                 if self.cluster.meta.borrow().awaits(&account, number, from) {

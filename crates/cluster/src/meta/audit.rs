@@ -25,6 +25,8 @@ pub enum ActorKind {
     Command,
     /// An API token.
     Token,
+    /// An import, an export, or a round through the directory. Each can make thousands of rows. Since feature level 22.
+    Batch,
 }
 
 impl From<&Actor> for ActorKind {
@@ -47,6 +49,8 @@ pub enum AuditOutcome {
         /// The invitation or reset link that it has created or withdrawn.
         link: Option<InvitationId>,
     },
+    /// Everything was as the action asked already. Since feature level 22.
+    Unchanged,
     /// The action was refused.
     Refused,
 }
@@ -99,7 +103,7 @@ fn truncate(text: &str, bytes_max: usize) -> String {
 pub struct AuditTrail {
     rows: RedBlackTreeMapSync<u64, AuditRow>,
     numbers_by_nonce: RedBlackTreeMapSync<u64, u64>,
-    numbers_by_kind: [RedBlackTreeSetSync<u64>; 3],
+    numbers_by_kind: [RedBlackTreeSetSync<u64>; 4],
 }
 
 impl AuditTrail {

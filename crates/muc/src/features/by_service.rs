@@ -8,7 +8,7 @@ use conclave_xmpp::{BareJid, Element, Feature, Iq, Nick, ns};
 use crate::affiliation::Affiliation;
 use crate::features::{
     account_mute, affiliation_change, announcement, archive, create, idle, import, invitation, occupant_avatar, offline_copies,
-    role_change, service_retraction, teams,
+    preview, role_change, service_retraction, teams,
 };
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq, RoomRequest};
@@ -35,6 +35,7 @@ pub(crate) fn decide(
         "affiliations" => Ok(page(iq, affiliations(iq))),
         "occupants" => Ok(page(iq, occupants(iq))),
         "check-for-team" => teams::decide_check(iq),
+        "preview" => preview::decide(iq),
         "search" => archive::decide_search(iq),
         "retract" => service_retraction::decide(iq),
         "head" => Ok(import::head(iq)),

@@ -9,6 +9,7 @@ use crate::occupant::Occupant;
 use crate::request::{Context, RoomRequest, Service};
 use crate::role::Role;
 use crate::room::{Outcome, Room, RoomState};
+use crate::sentences;
 
 /// A request that the room would have refused to anybody but a service admin. Its texts suit the audit trail: they have no password,
 /// token, message or reason.
@@ -20,6 +21,8 @@ pub struct PrivilegeUse {
     pub room: BareJid,
     /// The name of the same action in the HTTP API, if it has one.
     pub action: &'static str,
+    /// The action in words.
+    pub sentence: String,
     /// What has changed, as `name="value"`.
     pub details: Vec<String>,
     /// Whether the admin only enters or reads. Clients repeat those requests by themselves.
@@ -86,8 +89,37 @@ impl Room {
         };
 
         let is_read = matches!(change, None | Some(Change::Join(_)));
-        is_privileged.then(|| PrivilegeUse { admin, room: self.jid().clone(), action, details, is_read })
+        let room = self.jid();
+        is_privileged.then(|| PrivilegeUse {
+            admin,
+            room: room.clone(),
+            action,
+            sentence: sentence(room, existing, change, action),
+            details,
+            is_read,
+        })
     }
+}
+
+fn sentence(room: &BareJid, existing: &RoomState, change: Option<&Change>, action: &str) -> String {
+    let verb = match (change, action) {
+        (Some(Change::Moderate(moderation)), _) => return sentences::moderation(room, &moderation.items),
+        (Some(Change::Configure(new)), _) if *new.config != *existing.config => {
+            return sentences::configuration(room, &existing.config, &new.config);
+        }
+        (Some(Change::Configure(_)), _) => "submit the configuration of",
+        (Some(Change::Join(_)), _) => "join",
+        (Some(Change::Invite(_)), _) => "invite people into",
+        (Some(Change::Retract(_)), _) => "retract a message in",
+        (Some(Change::Destroy(_)), _) => "destroy",
+        (Some(Change::Token(_)), _) => "change the invite tokens of",
+        (Some(Change::VCard(_)), _) => "set the avatar of",
+        (Some(_), _) => "change the hats in",
+        (None, "list_messages") => "read the archive of",
+        (None, "list_affiliations") => "read the affiliations of",
+        (None, _) => "look at",
+    };
+    format!("{verb} the room {room}")
 }
 
 fn name_of_read(iq: &Iq) -> &'static str {
@@ -136,6 +168,6 @@ fn of_item(item: &Item) -> String {
 }
 
 fn changed_options(old: &RoomConfig, new: &RoomConfig) -> String {
-    let changed = old.fields().zip(new.fields()).filter(|(old, new)| old.values != new.values);
-    changed.map(|(_, new)| short_name(&new.var).to_owned()).collect::<Vec<_>>().join(" ")
+    let changed = sentences::differing_fields(new, old);
+    Vec::from_iter(changed.iter().map(|field| short_name(&field.var))).join(" ")
 }

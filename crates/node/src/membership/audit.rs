@@ -1,6 +1,7 @@
 //! Takes this node's rows of the audit trail to meta. They go in batches, because meta decides one request at a time.
 
 mod queue;
+mod text;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,6 +12,7 @@ use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
 pub(super) use queue::AuditQueue;
+pub use text::AuditText;
 
 use super::{ASK_MAX, Cluster, Inner, requests};
 use crate::telemetry::logging::escaped;
@@ -33,28 +35,52 @@ pub struct AuditedAction<'a> {
 }
 
 impl AuditedAction<'_> {
-    pub fn finish(self, outcome: AuditOutcome) {
-        if self.inner.meta().has(Feature::AuditTrail) {
-            self.inner.audit_queue.send_modify(|queue| queue.finish(AuditRow { outcome, ..self.row }));
+    /// Counts a command's row against the limit of batches.
+    pub fn in_batch(mut self) -> Self {
+        if self.row.kind == ActorKind::Command && self.inner.meta().has(Feature::Effects) {
+            self.row.kind = ActorKind::Batch;
         }
+        self
+    }
+
+    /// Replaces the row's texts by what is known after the action.
+    pub fn described_as(mut self, text: AuditText<'_>) -> Self {
+        self.row.action = escaped(&text.action(self.inner.meta().topology().feature_level()));
+        self.row.arguments = escaped(text.arguments);
+        self.row = self.row.truncated();
+        self
+    }
+
+    /// An action that has changed nothing leaves no row. Only an admin's is stored by then.
+    pub fn finish(self, mut outcome: AuditOutcome) {
+        let meta = self.inner.meta();
+        let is_unchanged = outcome == AuditOutcome::Unchanged;
+        if !meta.has(Feature::AuditTrail) || (is_unchanged && self.row.kind != ActorKind::Admin) {
+            return;
+        }
+
+        if is_unchanged && !meta.has(Feature::Effects) {
+            outcome = AuditOutcome::Done { link: None };
+        }
+        self.inner.audit_queue.send_modify(|queue| queue.finish(AuditRow { outcome, ..self.row }));
     }
 }
 
 impl Cluster {
-    /// Call this before an action. It stores an admin's row first, so that no crash hides the action. The texts must have no secret.
-    pub async fn audit(&self, actor: &Actor, action: &str, arguments: &str) -> AuditedAction<'_> {
-        let row = new_row(self.0.node, actor.into(), actor.to_string(), action, arguments);
-        if row.kind == ActorKind::Admin && self.0.meta().has(Feature::AuditTrail) {
-            self.0.audit_queue.send_modify(|queue| queue.begin(row.clone()));
+    /// Call this before an action. It stores an admin's row first, so that no crash hides the action.
+    pub async fn audit(&self, actor: &Actor, text: AuditText<'_>) -> AuditedAction<'_> {
+        let action = self.audit_afterwards(actor, text);
+        if action.row.kind == ActorKind::Admin && self.0.meta().has(Feature::AuditTrail) {
+            self.0.audit_queue.send_modify(|queue| queue.begin(action.row.clone()));
             self.flush_audit_rows().await;
         }
-        AuditedAction { inner: &self.0, row }
+        action
     }
 
-    /// Queues the row of an action that has ended, without waiting for meta.
-    pub fn audit_ended(&self, actor: &Actor, action: &str, arguments: &str, outcome: AuditOutcome) {
-        let row = new_row(self.0.node, actor.into(), actor.to_string(), action, arguments);
-        AuditedAction { inner: &self.0, row }.finish(outcome);
+    /// Like `audit`, for an action that has ended. It does not wait for meta.
+    pub fn audit_afterwards(&self, actor: &Actor, text: AuditText<'_>) -> AuditedAction<'_> {
+        let row = new_row(self.0.node, actor.into(), actor.to_string(), "", "");
+        AuditedAction { inner: &self.0, row }.described_as(text)
     }
 
     /// Waits briefly until this node's replica has the rows that are queued here. After a timeout they stay queued.

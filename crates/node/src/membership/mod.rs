@@ -60,6 +60,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::warn;
 
+pub use audit::AuditText;
 pub use creation::{init, prepare};
 pub use error::{ClusterError, IdentityError, InviteError, JoinError, MetaError};
 pub use join::{SecretError, check_secret};

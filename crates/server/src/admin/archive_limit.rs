@@ -66,7 +66,7 @@ pub(crate) async fn watch(node: Arc<Node>) {
 
         if days.begins_day(node.archives.evictions(), ticks::unix_seconds().0 / DAY) {
             let largest = largest_archives(&node).await;
-            record(&node, &format!("evict the oldest messages today, because of `archive_bytes_max`; {largest}")).await;
+            record(&node, &format!("evict the oldest messages today, because of `archive_bytes_max`; {largest}"));
         }
     }
 }

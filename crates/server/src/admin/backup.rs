@@ -98,7 +98,7 @@ pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node, uploads
         }
     };
     if next.is_some() {
-        changes::record(node, "begin a backup").await;
+        changes::record(node, "begin a backup");
         say(&mut stream, Backup::encode_output(Accepted {})).await?;
     }
     let has_begun = next.is_some();

@@ -5,6 +5,7 @@ use std::io::{self, Write};
 use conclave_config::SettingsError;
 
 use super::client::{AdminClient, ClientError};
+use super::operations::audit::Introduce;
 use super::startup::Starting;
 use super::{Obeyed, Refusal, SocketRequest};
 use crate::args::WhichNode;
@@ -34,7 +35,20 @@ pub enum CliError {
 }
 
 pub fn connect(node: &WhichNode) -> Result<AdminClient, CliError> {
-    Ok(AdminClient::connect_patiently(&node.directory()?, is_in_a_nodes_container)?)
+    let directory = node.directory()?;
+    let mut client = AdminClient::connect_patiently(&directory, is_in_a_nodes_container)?;
+    let Some(user) = login_user() else { return Ok(client) };
+
+    match client.ask(&Introduce { user })? {
+        Ok(_) => Ok(client),
+        // A node that is starting closes the connection after one response.
+        Err(_) => Ok(AdminClient::connect(&directory)?),
+    }
+}
+
+/// The socket admits only root and the service's user, so its peer does not tell which person runs the command.
+fn login_user() -> Option<String> {
+    ["SUDO_USER", "LOGNAME"].into_iter().find_map(|variable| std::env::var(variable).ok().filter(|user| !user.is_empty()))
 }
 
 /// Whether process 1 is `conclave serve`, or an init that runs it. An engine lets commands in before the node has its socket.

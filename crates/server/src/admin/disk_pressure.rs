@@ -37,7 +37,7 @@ pub(crate) async fn relieve(node: Arc<Node>) {
 
         let relieved = node.erasure.relieve(&pressure);
         for limit in relieved.iter().filter(|limit| recorded.insert(**limit)) {
-            record(&node, format!("erase early what `{}` hides, because a disk is low", limit.key())).await;
+            record(&node, format!("erase early what `{}` hides, because a disk is low", limit.key()));
         }
 
         let needs_rooms =
@@ -72,12 +72,12 @@ async fn erase_largest_room(node: &Node) -> bool {
 
     let answer = node.hub.ask_trash(*shard, TrashRequest::Erase(line.id)).await;
     if answer.is_some_and(|answer| answer.outcome == TrashOutcome::Done) {
-        record(node, format!("erase the room {} from the trash early, because the disk is full", line.room)).await;
+        record(node, format!("erase the room {} from the trash early, because the disk is full", line.room));
     }
     true
 }
 
-async fn record(node: &Node, action: String) {
+fn record(node: &Node, action: String) {
     warn!(name: "erased_early", "the node had to {action}");
-    changes::record(node, &action).await;
+    changes::record(node, &action);
 }

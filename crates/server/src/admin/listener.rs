@@ -18,10 +18,11 @@ use tokio::time::timeout;
 use tracing::{debug, info, warn};
 
 use super::backup::Uploads;
+use super::operations::audit::Introduce;
 use super::operations::certificate;
 use super::{
-    AdminContext, AdminError, AdminRequest, IMPORT_BYTES_MAX, LINE_BYTES_MAX, Line, Operation, Reason, Refusal, SHEET_BYTES_MAX,
-    SocketRequest, Target, backup, changes,
+    Accepted, AdminContext, AdminError, AdminRequest, IMPORT_BYTES_MAX, LINE_BYTES_MAX, Line, Operation, Reason, Refusal,
+    SHEET_BYTES_MAX, SocketRequest, Target, backup, changes,
 };
 use crate::terminal;
 
@@ -31,6 +32,9 @@ const CONNECTIONS_MAX: usize = 8;
 
 /// The timeout for an admin client that neither sends nor reads.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(10);
+
+/// The most characters of a command's login user, as in `useradd`. The rest of a row belongs to its sentence.
+const USER_CHARS_MAX: usize = 32;
 
 /// Creates the socket, which only this user can open. A stale socket is replaced: the caller has made sure that no other node
 /// is listening.
@@ -104,8 +108,25 @@ where
     }
 }
 
+/// The node, and what the command on one connection has said of itself.
+struct Caller<'a> {
+    node: &'a Node,
+    login_user: Option<String>,
+}
+
+impl Target for Caller<'_> {
+    fn node(&self) -> &Node {
+        self.node
+    }
+
+    fn login_user(&self) -> Option<&str> {
+        self.login_user.as_deref()
+    }
+}
+
 async fn converse(stream: UnixStream, node: &Node) -> io::Result<()> {
     let mut stream = BufReader::new(stream);
+    let mut caller = Caller { node, login_user: None };
     loop {
         let asked = match timeout(SILENCE_MAX, read_line(&mut stream)).await? {
             Ok(Some(asked)) => asked,
@@ -120,12 +141,16 @@ async fn converse(stream: UnixStream, node: &Node) -> io::Result<()> {
             Ok(AdminRequest::Backup(_)) => return backup::send(stream, node, Uploads::Never).await,
             Ok(AdminRequest::BackupWithFiles(_)) => return backup::send(stream, node, Uploads::Always).await,
             Ok(AdminRequest::BackupSpace(space)) => return backup::send(stream, node, Uploads::Within(space)).await,
+            Ok(AdminRequest::Introduce(Introduce { user })) => {
+                caller.login_user = Some(format!("{user:.USER_CHARS_MAX$}"));
+                Introduce::encode_output(Accepted {})
+            }
             Ok(ask @ AdminRequest::GetClusterStatus(_)) => match certificate::awaited(node) {
                 Some(starting) => Refusal::Starting(Box::new(starting)).encode(),
                 None => ask.answer(node).await,
             },
             // The request runs without a timeout, because cancelling it could leave a change half done.
-            Ok(ask) => ask.answer(node).await,
+            Ok(ask) => ask.answer(&caller).await,
             Err(cause) => malformed(&cause),
         };
         say(&mut stream, answer).await?;
@@ -136,7 +161,7 @@ pub(super) async fn answer<O: Operation + SocketRequest>(operation: O, target: &
     let change = operation.audit().for_actor(&Actor::Socket);
     let result = changes::run(operation, &AdminContext::of_socket(target)).await;
 
-    if let Some(change) = change.filter(|_| !result.as_ref().is_ok_and(O::will_be_repeated)) {
+    if let Some(change) = change.filter(|_| !result.as_ref().is_ok_and(|output| O::effect(output).unchanged)) {
         let outcome = result.as_ref().err().map_or("done", |error| &error.text);
         info!("admin request: {}: {}", terminal::escaped(&change), terminal::escaped(outcome));
     }

@@ -6,7 +6,7 @@ use conclave_node::Node;
 use super::changes::ApiCall;
 use super::cluster::Membership;
 use super::rooms::Rooms;
-use super::{AdminResult, Audit};
+use super::{AdminResult, Audit, Effect};
 
 /// Pairs a request with its output. The table in `operations.rs` implements this for the requests of the admin socket.
 pub trait Request: Send + Sync + Sized + 'static {
@@ -18,8 +18,8 @@ pub(crate) trait Operation: Request {
     /// It has no default, so that no change escapes the audit trail.
     fn audit(&self) -> Audit;
 
-    /// Words that end the sentence of `audit`, if the request names its subject only by an id. They are read before the change.
-    fn subject(&self, _: &Node) -> impl Future<Output = Option<String>> + Send {
+    /// Replaces the sentence of `audit` by one with names in place of ids. It is read before the change.
+    fn sentence(&self, _: &Node) -> impl Future<Output = Option<String>> + Send {
         std::future::ready(None)
     }
 
@@ -28,9 +28,9 @@ pub(crate) trait Operation: Request {
         None
     }
 
-    /// Whether nothing has changed, and the command sends a completed request next. Only that one gets a row.
-    fn will_be_repeated(_: &Self::Output) -> bool {
-        false
+    /// What the request has done. One that has changed nothing gets no row.
+    fn effect(_: &Self::Output) -> Effect {
+        Effect::default()
     }
 
     fn run(self, context: &AdminContext<'_>) -> impl Future<Output = AdminResult<Self::Output>> + Send;
@@ -75,6 +75,11 @@ impl AdminContext<'_> {
 /// What admin requests operate on: a real node, or a test double with fake rooms or a fake cluster.
 pub(crate) trait Target: Sync {
     fn node(&self) -> &Node;
+
+    /// The login user that a command has named. Nobody has verified it.
+    fn login_user(&self) -> Option<&str> {
+        None
+    }
 
     /// Only a test double has none.
     fn has_audit_trail(&self) -> bool {

@@ -47,8 +47,11 @@ pub mod undrain;
 pub mod upkeep;
 pub mod verify;
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use conclave_cluster::meta::Meta;
+use conclave_node::Node;
 use conclave_xmpp::Timestamp;
 use tokio::time::timeout;
 
@@ -66,6 +69,9 @@ const LARGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// The timeout for a request to the cluster. It allows for a leader election. The command-line client's own timeout is longer.
 const ANSWER_MAX: Duration = Duration::from_secs(20);
+
+/// How long a change waits to learn the former state. This outlasts a failover, and leaves the change its own timeout.
+const FORMER_STATE_MAX: Duration = Duration::from_secs(3);
 
 // Commands talk to nodes of other versions, so the names in quotes must stay.
 protocol::requests! {
@@ -158,6 +164,7 @@ protocol::requests! {
     "session_list": sessions::SessionList => Page<sessions::SessionLine> as "sessions";
     "session_end": sessions::SessionEnd => sessions::SessionsEnded as "sessions_ended";
     "announce": announcements::SendAnnouncement => announcements::AnnouncementReport as "announced";
+    #[streamed] "introduce": audit::Introduce => Accepted as "introduced";
     "audit_list": audit::AuditList => Page<audit::AuditLine> as "audit_rows";
     "report_list": reports::ReportList => reports::ReportPage as "reports";
     "close_reports": reports::CloseReports => Done as "done";
@@ -224,6 +231,11 @@ pub(crate) async fn in_time<T>(request: impl Future<Output = Result<T, String>>)
     let seconds = ANSWER_MAX.as_secs();
     let late = |_| Err(format!("timed out after {seconds} s waiting for the cluster; the request may still take effect"));
     timeout(ANSWER_MAX, request).await.unwrap_or_else(late).map_err(AdminError::unavailable)
+}
+
+/// The state that a change is about to replace. `None` if meta's leader is slow: a lagging replica could take a change for none.
+async fn former_meta(node: &Node) -> Option<Arc<Meta>> {
+    timeout(FORMER_STATE_MAX, node.cluster.confirmed_meta()).await.ok()?
 }
 
 fn unix_seconds(time: Timestamp) -> u64 {

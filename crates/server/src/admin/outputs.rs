@@ -1,7 +1,10 @@
 //! The outputs that operations of several kinds share.
 
+use conclave_xmpp::BareJid;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+use super::Effect;
 
 /// The node has accepted the request. The drain, removal or backup has yet to happen.
 #[derive(Serialize, Deserialize, Debug)]
@@ -24,6 +27,14 @@ pub struct NewToken {
 pub struct Done {
     /// The bare JID of the account
     pub account: String,
+    #[serde(default, skip_serializing_if = "Effect::is_empty")]
+    pub effect: Effect,
+}
+
+impl Done {
+    pub fn of(account: &BareJid, effect: Effect) -> Done {
+        Done { account: account.to_string(), effect }
+    }
 }
 
 /// A change of the room, its destruction, or a message to it is committed.
@@ -35,6 +46,14 @@ pub struct RoomChanged {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(skip)]
     pub stanza_id: Option<String>,
+    #[serde(default, skip_serializing_if = "Effect::is_empty")]
+    pub effect: Effect,
+}
+
+impl RoomChanged {
+    pub fn of(room: &BareJid) -> RoomChanged {
+        RoomChanged { room: room.to_string(), stanza_id: None, effect: Effect::default() }
+    }
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]

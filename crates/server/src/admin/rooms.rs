@@ -3,7 +3,7 @@
 use conclave_cluster::delivery::answer::FoundRoom;
 use conclave_cluster::delivery::request::Search;
 use conclave_cluster::delivery::room_list::WhichRooms;
-use conclave_muc::service_request::ServiceRequest;
+use conclave_muc::service_request::{Preview, ServiceRequest};
 use conclave_xmpp::{BareJid, Element};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,7 +12,7 @@ use super::addresses::Domains;
 use super::operations::in_time;
 use super::pages::row;
 use super::room_actions::NotDone;
-use super::{AdminError, AdminResult, RoomChanged};
+use super::{AdminError, AdminResult, Effect, RoomChanged};
 use crate::http::api::schema::Affiliation;
 
 /// The rooms of the whole cluster, on all nodes.
@@ -21,6 +21,8 @@ pub trait Rooms: Send + Sync {
     fn domains(&self) -> Domains;
     /// Whether the account exists here, or belongs to another server.
     fn may_exist(&self, account: &BareJid) -> bool;
+    /// The names of the groups that have the room.
+    fn groups_of(&self, room: &BareJid) -> Vec<String>;
     /// One page of the rooms, and whether more follow.
     async fn list(&self, which: WhichRooms) -> Result<(Vec<RoomRow>, bool), String>;
     /// Describes a room and its home. The result names the shard's home even if the room does not exist.
@@ -43,7 +45,31 @@ impl dyn Rooms + '_ {
 
     pub(super) async fn change(&self, name: &str, request: ServiceRequest) -> AdminResult<RoomChanged> {
         let (room, _) = self.send(name, request).await?;
-        Ok(RoomChanged { room: room.to_string(), stanza_id: None })
+        Ok(RoomChanged::of(&room))
+    }
+
+    /// Like `change`, but first asks what the request would replace. It sends none that would change nothing. So a retry after a
+    /// failover cannot take its own change for the former state.
+    pub(super) async fn change_with_effect(
+        &self,
+        name: &str,
+        request: ServiceRequest,
+        describe: impl FnOnce(Preview) -> Effect,
+    ) -> AdminResult<RoomChanged> {
+        let (room, answer) = self.send(name, ServiceRequest::Preview(Box::new(request.clone()))).await?;
+        let effect = match answer.as_ref().map(Preview::read) {
+            Some(preview) if !preview.changes => {
+                return Ok(RoomChanged { effect: Effect::unchanged(), ..RoomChanged::of(&room) });
+            }
+            preview => preview.map(describe).unwrap_or_default(),
+        };
+        Ok(RoomChanged { effect, ..self.change(name, request).await? })
+    }
+
+    /// The remark for a name without an account. It may be a typo, and its next holder would get what the name has.
+    pub(super) fn note_on(&self, jid: &BareJid) -> Option<String> {
+        let is_missing = jid.local().is_some() && !jid.has_guest_name() && !self.may_exist(jid);
+        is_missing.then(|| format!("there is no account {jid}; check the name"))
     }
 
     pub(super) async fn read<T>(

@@ -28,6 +28,10 @@ impl Rooms for Node {
         self.accounts.exists(account) || self.hub.service().domains.is_remote(account)
     }
 
+    fn groups_of(&self, room: &BareJid) -> Vec<String> {
+        self.cluster.meta().borrow().teams().of_room(room).map(|team| team.name.clone()).collect()
+    }
+
     async fn list(&self, which: WhichRooms) -> Result<(Vec<RoomRow>, bool), String> {
         let (rooms, more) = self.hub.rooms(&which).await.map_err(|shards| {
             format!("cannot list all rooms: no response from the homes of shards {}; retry", ranges(&shards))
@@ -56,6 +60,10 @@ impl Rooms for Node {
             let text = format!("there is no account {jid}");
             return Ok(Err(NotDone::Refused { condition: Condition::ItemNotFound, text }));
         }
+        if matches!(request, ServiceRequest::Preview(_)) && !self.cluster.meta().borrow().has(Feature::Effects) {
+            return Ok(Ok(None));
+        }
+
         let done = room_actions::ask(&self.hub, &room, &request).await;
         match &done {
             Err(why) if why.may_come_from_an_older_home() => older_home(self, &room).map_or(Ok(done), Err),

@@ -155,7 +155,7 @@ impl Operation for DrainWhenSafe {
         let is_repeat = node.cluster.meta().borrow().topology().nodes().get(&number).is_some_and(|entry| entry.draining);
         let decided = node.cluster.ask(request).await;
         if decided.is_ok() && !is_repeat {
-            changes::record(node, &format!("drain node {number} when that is safe")).await;
+            changes::record(node, &format!("drain node {number} when that is safe"));
         }
 
         match decided {

@@ -5,7 +5,8 @@ use std::os::unix::net::UnixListener;
 use std::path::Path;
 use std::pin::Pin;
 
-use super::{AdminRequest, Line, socket};
+use super::operations::audit::Introduce;
+use super::{Accepted, AdminRequest, Line, SocketRequest, socket};
 
 /// Serves an admin socket in `dir`, one connection at a time, until the test process exits. `answer` makes each response.
 pub(crate) fn serve(dir: &Path, answer: impl Fn(AdminRequest) -> Pin<Box<dyn Future<Output = Line>>> + Send + 'static) {
@@ -16,7 +17,10 @@ pub(crate) fn serve(dir: &Path, answer: impl Fn(AdminRequest) -> Pin<Box<dyn Fut
             let mut stream = BufReader::new(stream.unwrap());
             let mut line = String::new();
             while stream.read_line(&mut line).is_ok_and(|bytes| bytes > 0) {
-                let answer = runtime.block_on(answer(serde_json::from_str(&line).unwrap()));
+                let answer = match serde_json::from_str(&line).unwrap() {
+                    AdminRequest::Introduce(_) => Introduce::encode_output(Accepted {}),
+                    request => runtime.block_on(answer(request)),
+                };
                 line.clear();
                 if writeln!(stream.get_mut(), "{}", answer.unwrap()).is_err() {
                     break;

@@ -78,6 +78,10 @@ fn ask(request: &impl SocketRequest<Output = GroupShown>, args: &GroupArgs) -> R
         GroupCommand::Del(_) => vec![format!("{} deleted", group.line.name)],
         _ => vec![summary(&group.line)],
     };
+    if group.effect.unchanged {
+        lines.push("nothing changed".to_owned());
+    }
+    lines.extend(group.effect.detail.iter().chain(&group.effect.notes).cloned());
     if let GroupCommand::Show(_) = args.command {
         lines.extend(group.members.iter().map(|member| format!("  {member}")));
     }

@@ -22,7 +22,7 @@ use crate::admin::rooms::{RoomRow, RoomShown};
 use crate::admin::{RoomChanged, SocketRequest};
 use crate::args::{AsJson, ListArgs, NodeArgs, WhichNode, WithJson};
 use crate::cli::listing::json;
-use crate::cli::trash;
+use crate::cli::{effect, trash};
 use crate::complaint::complain;
 use crate::terminal;
 
@@ -153,8 +153,8 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<RoomCommand>, out: &mut impl Wr
 
 /// Sends a request that changes a room, and returns the line to print: the room's JID, followed by the text `done`.
 fn change(node: &WhichNode, request: &impl SocketRequest<Output = RoomChanged>, done: &str) -> Result<String, CliError> {
-    let RoomChanged { room, .. } = obtain(node, request)?;
-    Ok(terminal::line(&format!("{room}{done}")))
+    let RoomChanged { room, effect, .. } = obtain(node, request)?;
+    Ok(effect::line(&format!("{room}{done}"), &effect))
 }
 
 /// The options by which a room limits its archive.
@@ -172,20 +172,22 @@ fn set(node: &WhichNode, request: &RoomSet) -> Result<String, CliError> {
 
 /// An empty room ends when it stops being persistent.
 fn set_options(node: &WhichNode, request: &RoomSet) -> Result<String, CliError> {
-    if !request.options.keys().any(|name| name.ends_with("persistentroom")) {
-        return change(node, request, " changed");
-    }
+    let may_end = request.options.keys().any(|name| name.ends_with("persistentroom"));
+    let set = || {
+        let RoomChanged { room, effect, .. } = obtain(node, request)?;
+        if effect.unchanged {
+            return Ok(effect::line(&format!("{room} has these options"), &effect));
+        }
 
-    trash::with_advice(node, &request.room, || {
-        let RoomChanged { room, .. } = obtain(node, request)?;
-        let shown = obtain(node, &RoomShow { room: room.clone() }).ok().filter(|shown| shown.home_answered);
-        let done = match shown.map(|shown| shown.exists) {
+        let shown = may_end.then(|| obtain(node, &RoomShow { room: room.clone() }).ok()).flatten();
+        let done = match shown.filter(|shown| shown.home_answered).map(|shown| shown.exists) {
             Some(None) => "destroyed, because it is empty and no longer persistent",
             Some(Some(row)) if !row.persistent => "changed; it ends when its last occupant leaves",
             _ => "changed",
         };
-        Ok(terminal::line(&format!("{room} {done}")))
-    })
+        Ok(effect::line(&format!("{room} {done}"), &effect))
+    };
+    if may_end { trash::with_advice(node, &request.room, set) } else { set() }
 }
 
 /// Groups the values by option name, so a repeated option gets several values.

@@ -31,7 +31,7 @@ use crate::admin::operations::suspensions::{UserLines, UserSuspend, UserUnsuspen
 use crate::admin::{Done, Exported, Page, SocketRequest};
 use crate::args::{AsJson, ListArgs, NodeArgs, WhichNode, WithJson};
 use crate::cli::moving::user_import::{self, UserImport};
-use crate::cli::{first_line, listing, trash};
+use crate::cli::{effect, first_line, listing, trash};
 use crate::complaint::complain;
 use crate::terminal::escaped;
 
@@ -146,12 +146,12 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<UserCommand>, out: &mut impl Wr
 }
 
 pub(super) fn change(request: &impl SocketRequest<Output = Done>, done: &str, node: &WhichNode) -> Result<String, CliError> {
-    let Done { account } = obtain(node, request)?;
-    Ok(format!("{} {done}\n", escaped(&account)))
+    let Done { account, effect } = obtain(node, request)?;
+    Ok(effect::line(&format!("{account} {done}"), &effect))
 }
 
 fn with_notes(AccountChanged { account, notes }: AccountChanged, done: &str) -> String {
-    notes.iter().for_each(|note| complain(&escaped(note)));
+    effect::print_notes(&notes);
     format!("{} {done}\n", escaped(&account))
 }
 

@@ -36,7 +36,7 @@ pub(super) async fn watch_all(node: Arc<Node>, transport: Arc<Transport>, backen
 }
 
 async fn record_leaver(node: &Node, account: BareJid) {
-    changes::record(node, &format!("end the logins of the account {:?}, which has left the directory", account.as_str())).await;
+    changes::record(node, &format!("end the logins of the account {:?}, which has left the directory", account.as_str()));
 }
 
 /// Only the folder of the uploads needs a trial write. A failed write anywhere else ends the node.

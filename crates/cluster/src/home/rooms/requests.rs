@@ -13,6 +13,7 @@ use super::trashed_messages::trashed_target;
 use super::{Rooms, budgets};
 use crate::delivery::answer::Verdict;
 use crate::delivery::request::Request;
+use crate::home::Notice;
 use crate::home::accounts::{Accounts, Decided, LinkNote};
 use crate::home::ahead::RequestId;
 use crate::home::answers::{Asking, origin};
@@ -154,6 +155,7 @@ impl Rooms {
         let asker = asking.request.session.jid.to_bare();
         let (count, claim) = counted.unzip();
         let proposed = home.shared.ahead.proposed();
+        let owner_action = judged.owner_action(&asking.request.session, &outcome);
 
         match budgets::reserve(home.shard, judged, &outcome, count.as_ref(), &asker, &context.service) {
             Ok(reserved) => {
@@ -170,6 +172,9 @@ impl Rooms {
                 }
                 if let Some(used) = privilege {
                     self.privilege_uses.note(home, used);
+                }
+                if let Some(action) = owner_action {
+                    home.pass_on([Notice::OwnerActed(Box::new(action))]);
                 }
             }
             Err(error) => home.refuse(room, stanza, asking, &error),

@@ -227,6 +227,7 @@ impl Bench {
                 HomeOutput::Notice(Notice::PrivilegeUsed(used)) => {
                     delivered.push(format!("audit {} {:?}", used.action, used.details))
                 }
+                HomeOutput::Notice(Notice::OwnerActed(_)) => {}
                 HomeOutput::Notice(Notice::AbuseReported(report)) => delivered.push(format!("{report:?}")),
                 HomeOutput::Notice(Notice::AskMeta(request)) => delivered.push(format!("meta: {request:?}")),
                 HomeOutput::Job(Job::Read(reading)) => {

@@ -322,6 +322,7 @@ impl Play {
             ReplicaDriverOutput::Job(Job::ReadFeed(_)) => self.say(&format!("  node {node} reads the feed")),
             ReplicaDriverOutput::Job(Job::ConfirmSettings { .. }) => self.say(&format!("  node {node} confirms the settings")),
             ReplicaDriverOutput::Notice(Notice::PrivilegeUsed(used)) => self.say(&format!("  node {node} audits {used:?}")),
+            ReplicaDriverOutput::Notice(Notice::OwnerActed(action)) => self.say(&format!("  node {node} logs {action:?}")),
             ReplicaDriverOutput::Notice(Notice::AbuseReported(report)) => self.say(&format!("  node {node} logs {report:?}")),
             ReplicaDriverOutput::Notice(Notice::AskMeta(request)) => self.say(&format!("  node {node} asks meta: {request:?}")),
             ReplicaDriverOutput::Notice(Notice::Cleared(account, _)) => self.say(&format!("  node {node} has cleared {account}")),

@@ -11,6 +11,7 @@ use tracing::info;
 
 use super::{Registrar, refusal};
 use crate::accounts::AccountError;
+use crate::membership::AuditText;
 use crate::sessions::hub::announcements::{AnnounceError, Announced};
 use crate::sessions::session::handle::SessionHandle;
 
@@ -35,7 +36,8 @@ impl Registrar {
     /// Returns the note for the admin.
     async fn act(&self, admin: &FullJid, action: AdminAction) -> Result<Element, StanzaError> {
         let actor = Actor::Admin(admin.to_bare());
-        let audited = self.accounts.cluster.audit(&actor, name_of(&action), &arguments_of(&action)).await;
+        let text = AuditText { call: Some(name_of(&action)), sentence: &sentence_of(&action), arguments: &arguments_of(&action) };
+        let audited = self.accounts.cluster.audit(&actor, text).await;
 
         let result = match action {
             AdminAction::Suspend(jids) => self.set_suspended(&admin.to_bare(), &jids, true).await,
@@ -129,6 +131,16 @@ fn name_of(action: &AdminAction) -> &'static str {
         AdminAction::Unsuspend(_) => "unsuspend_account",
         AdminAction::EndSessions(_) => "end_sessions",
         AdminAction::Announce(_) => "announce",
+    }
+}
+
+fn sentence_of(action: &AdminAction) -> String {
+    let listed = |jids: &[Jid]| Vec::from_iter(jids.iter().map(Jid::to_string)).join(", ");
+    match action {
+        AdminAction::Suspend(jids) => format!("suspend {}", listed(jids)),
+        AdminAction::Unsuspend(jids) => format!("reinstate {}", listed(jids)),
+        AdminAction::EndSessions(jids) => format!("close the sessions of {}", listed(jids)),
+        AdminAction::Announce(_) => "send an announcement".to_owned(),
     }
 }
 

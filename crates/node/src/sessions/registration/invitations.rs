@@ -14,6 +14,7 @@ use super::{REPLY_DELAY_MAX, Registrar};
 use crate::accounts::AccountError;
 use crate::accounts::invitations::{InvitationTerms, Redeemed};
 use crate::accounts::links::qr_code;
+use crate::membership::AuditText;
 use crate::sessions::hub::Hub;
 use crate::sessions::session::handle::SessionHandle;
 use crate::sessions::session::proxy_requests::ask_as;
@@ -87,6 +88,7 @@ impl Registrar {
             InvitationPlan::Invite { name, subscribes, result } => {
                 let admin = self.hub.peers.meta.borrow().is_console_admin(&account).then(|| Actor::Admin(account.clone()));
                 let arguments = name.as_ref().map(|name| format!("name={:?}", name.as_str())).unwrap_or_default();
+                let sentence = name.as_ref().map_or("invite a person".to_owned(), |name| format!("invite {name:?}"));
 
                 let terms = InvitationTerms {
                     inviter: Some((account, asker.generation)),
@@ -96,8 +98,8 @@ impl Registrar {
                 };
                 let new = self.accounts.invite(terms).await.map_err(refusal)?;
                 if let Some(admin) = admin {
-                    let outcome = AuditOutcome::Done { link: Some(new.id) };
-                    self.accounts.cluster.audit_ended(&admin, "invite_user", &arguments, outcome);
+                    let text = AuditText { call: Some("invite_user"), sentence: &sentence, arguments: &arguments };
+                    self.accounts.cluster.audit_afterwards(&admin, text).finish(AuditOutcome::Done { link: Some(new.id) });
                 }
 
                 Ok(result.with_child(invitation::result_form(&new.uri, new.url.as_deref(), Timestamp(new.until * 1000))))

@@ -6,12 +6,13 @@ use conclave_cluster::home::Notice;
 use conclave_cluster::meta::{Actor, AuditOutcome};
 use conclave_cluster::replica::driver::ReplicaDriverOutput;
 use conclave_cluster::wire::delivery::Announcement;
-use conclave_muc::PrivilegeUse;
+use conclave_muc::{OwnerAction, PrivilegeUse};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::time::Instant;
 use tracing::info;
 
 use super::{Dispatch, ShardTask, group};
+use crate::membership::AuditText;
 use crate::shards::delivery::announcements;
 use crate::shards::letters;
 
@@ -62,12 +63,15 @@ impl ShardTask {
                 log_report(&report);
             }
             Notice::PrivilegeUsed(used) => self.audit(*used),
+            Notice::OwnerActed(action) => log_owner_action(&action),
         }
     }
 
-    fn audit(&self, PrivilegeUse { admin, room, action, mut details, .. }: PrivilegeUse) {
+    fn audit(&self, PrivilegeUse { admin, room, action, sentence, mut details, .. }: PrivilegeUse) {
         details.insert(0, format!("room={:?}", room.local().unwrap_or_default()));
-        self.shared.cluster.audit_ended(&Actor::Admin(admin), action, &details.join(" "), AuditOutcome::Done { link: None });
+
+        let text = AuditText { call: Some(action), sentence: &sentence, arguments: &details.join(" ") };
+        self.shared.cluster.audit_afterwards(&Actor::Admin(admin), text).finish(AuditOutcome::Done { link: None });
     }
 
     pub(super) fn send_to_shard(&self, to: u16, batch: Box<RequestKind>) {
@@ -99,6 +103,11 @@ impl ShardTask {
             }
         }
     }
+}
+
+/// Any user can own rooms, so rows in the audit trail would let one user displace all others.
+fn log_owner_action(OwnerAction { owner, room, sentence }: &OwnerAction) {
+    info!(name: "room_changed_by_owner", %owner, %room, "an owner has changed a room: {sentence}");
 }
 
 /// Omits the reporter's text, which is a private message.

@@ -142,7 +142,7 @@ impl Query for FindUnusedImports {
 
 impl Operation for ImportAccount {
     fn audit(&self) -> Audit {
-        Audit::once(!self.dry_run, format!("import the account {:?}", self.name))
+        Audit::once_in_batch(!self.dry_run, format!("import the account {:?}", self.name))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<AccountImport> {
@@ -238,7 +238,7 @@ impl ImportAccount {
 
 impl Operation for ExportAccount {
     fn audit(&self) -> Audit {
-        Audit::Always(format!("export the keys of the account {:?}", self.name))
+        Audit::Batch(format!("export the keys of the account {:?}", self.name))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Exported> {

@@ -23,7 +23,9 @@ use super::suspensions::{AccountLine, UserLines};
 use crate::admin::pages::{page, row};
 use crate::admin::prefix::Prefix;
 use crate::admin::rooms::{Rooms, UserRoomLine};
-use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Done, Exported, LIST_MAX, Operation, Page, Query, Reason};
+use crate::admin::{
+    AdminContext, AdminError, AdminResult, Audit, Done, Effect, Exported, LIST_MAX, Operation, Page, Query, Reason,
+};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::reply::Cursor;
 use crate::http::api::schema::{AccountName, After, JidPrefix, NamePart, Password};
@@ -61,7 +63,7 @@ impl Operation for UserPasswd {
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
         let account = context.node().accounts.set_password(&self.0.name, &self.0.password, context.actor).await?;
         context.node().hub.tell_push(&account, PushRequest::Revoke(account.clone(), None)).await;
-        Ok(done(&account))
+        Ok(Done::of(&account, Effect::default()))
     }
 }
 
@@ -213,10 +215,6 @@ impl Operation for UserExport {
 pub(crate) fn page_of(accounts: &[BareJid]) -> Page<String> {
     let more = accounts.len() > LIST_MAX;
     Page { rows: accounts.iter().take(LIST_MAX).map(BareJid::to_string).collect(), more }
-}
-
-fn done(account: &BareJid) -> Done {
-    Done { account: account.to_string() }
 }
 
 impl From<AccountError> for AdminError {

@@ -7,11 +7,12 @@ use conclave_node::Node;
 use conclave_node::accounts::AccountError;
 use conclave_node::accounts::console_admins::AdminPassword;
 use conclave_node::accounts::links::web_url;
-use conclave_xmpp::Feature;
+use conclave_xmpp::{BareJid, Feature};
 use serde::{Deserialize, Serialize};
 use tracing::info;
 
-use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Done, Operation};
+use super::former_meta;
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Done, Effect, Operation};
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -31,6 +32,8 @@ pub enum Grant {
         url: Option<String>,
         /// The id of that link.
         link_id: Option<String>,
+        #[serde(default, skip_serializing_if = "Effect::is_empty")]
+        effect: Effect,
     },
     /// Nothing has changed: no link can set the password, so the request must have one.
     PasswordNeeded,
@@ -45,8 +48,8 @@ impl Operation for GrantAdmin {
         if let Grant::AdminGranted { link_id, .. } = grant { link_id.as_deref() } else { None }
     }
 
-    fn will_be_repeated(grant: &Grant) -> bool {
-        matches!(grant, Grant::PasswordNeeded)
+    fn effect(grant: &Grant) -> Effect {
+        if let Grant::AdminGranted { effect, .. } = grant { effect.clone() } else { Effect::unchanged() }
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Grant> {
@@ -71,6 +74,7 @@ impl Operation for GrantAdmin {
         }
 
         let password = self.password_for(found.as_ref());
+        let was_so = matches!(password, AdminPassword::Kept) && !needs_link && was_admin(node, &account).await == Some(true);
         node.accounts.grant_admin(&account, password).await?;
         info!(name: "admin_granted", %account, "console admin added");
 
@@ -82,7 +86,7 @@ impl Operation for GrantAdmin {
         let link = if needs_link { Some(node.accounts.offer_reset(account.as_str(), &Actor::Socket).await?) } else { None };
         let link_id = link.as_ref().map(|link| link.id.to_string());
         let url = link.and_then(|link| link.url);
-        Ok(Grant::AdminGranted { account: account.to_string(), url, link_id })
+        Ok(Grant::AdminGranted { account: account.to_string(), url, link_id, effect: Effect::unless(was_so) })
     }
 }
 
@@ -95,6 +99,10 @@ impl GrantAdmin {
             None => AdminPassword::Removed,
         }
     }
+}
+
+async fn was_admin(node: &Node, account: &BareJid) -> Option<bool> {
+    Some(former_meta(node).await?.accounts().get(account)?.is_admin)
 }
 
 fn has_reset_page(node: &Node) -> bool {
@@ -113,10 +121,16 @@ impl Operation for RevokeAdmin {
         Audit::Always(format!("revoke the console admin {:?}", self.name))
     }
 
+    fn effect(done: &Done) -> Effect {
+        done.effect.clone()
+    }
+
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
         let account = context.node().accounts.account(&self.name)?;
+        let was_so = was_admin(context.node(), &account).await == Some(false);
+
         context.node().accounts.ask_console(ConsoleRequest::Revoke(account.clone())).await?;
         info!(name: "admin_revoked", %account, "console admin removed");
-        Ok(Done { account: account.to_string() })
+        Ok(Done::of(&account, Effect::unless(was_so)))
     }
 }

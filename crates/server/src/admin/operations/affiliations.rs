@@ -2,16 +2,19 @@
 
 use clap::Args;
 use conclave_cluster::meta::ApiRight;
-use conclave_muc::service_request::{Listed, ListedModeration, ServiceRequest, excludes_a_nick};
+use conclave_muc::sentences;
+use conclave_muc::service_request::{Listed, ListedModeration, Preview, ServiceRequest, excludes_a_nick};
 use conclave_xmpp::BareJid;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::unix_seconds;
+use crate::admin::cluster::units::span;
+use crate::admin::cluster::utc;
 use crate::admin::pages::{HOME_ROWS_ASKED, page, page_from_home};
 use crate::admin::rooms::{AffiliationLine, ModerationLine};
-use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Page, Query, RoomChanged};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, Operation, Page, Query, RoomChanged};
 use crate::args::positive_seconds;
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{Address, Affiliation, After, ReasonText, ReservedNick, RoomName, Seconds};
@@ -78,11 +81,17 @@ pub struct RoomAffiliate {
 
 impl Operation for RoomAffiliate {
     fn audit(&self) -> Audit {
-        Audit::Routine(format!("set the affiliation of {} to {} in the room {}", self.jid, self.affiliation, self.room))
+        let duration = self.seconds.map(|seconds| format!(" for {}", span(seconds.into()))).unwrap_or_default();
+        Audit::Routine(format!("{}{duration} in the room {}", sentences::affiliation(&self.jid, &self.affiliation), self.room))
+    }
+
+    fn effect(changed: &RoomChanged) -> Effect {
+        changed.effect.clone()
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
         let rooms = context.rooms();
+        let has_row = self.audit().for_actor(context.actor).is_some();
         let RoomAffiliate { room, jid, affiliation, reason, seconds, nick, domain } = self;
         let reserves_nick = nick.as_ref().is_some_and(|nick| !nick.is_empty());
 
@@ -97,7 +106,29 @@ impl Operation for RoomAffiliate {
             return Err(AdminError::invalid("only an account that is a member, admin or owner can have a reserved nick"));
         }
 
-        rooms.change(&room, ServiceRequest::Affiliate { jid, affiliation, reason, seconds, nick }).await
+        let note = rooms.note_on(&jid);
+        let request = ServiceRequest::Affiliate { jid, affiliation, reason, seconds, nick };
+        // An application does this all day, and gets no body.
+        if !has_row {
+            return rooms.change(&room, request).await;
+        }
+
+        let describe = |preview: Preview| replaced(preview.affiliation, seconds.is_some());
+        let mut changed = rooms.change_with_effect(&room, request, describe).await?;
+        changed.effect.notes.extend(note);
+        Ok(changed)
+    }
+}
+
+fn replaced(former: Option<Listed>, is_timed_ban: bool) -> Effect {
+    let Some(Listed { affiliation, until, .. }) = former else { return Effect::replaced("no affiliation") };
+    match (affiliation.as_str(), until) {
+        ("outcast", Some(until)) => Effect::replaced(format!("banned until {}", utc(until.0))),
+        ("outcast", None) => Effect::replaced("banned for good"),
+        _ => {
+            let note = format!("when the ban ends, the account is {affiliation} again only through a group");
+            Effect::replaced(&affiliation).with_notes(is_timed_ban.then_some(note))
+        }
     }
 }
 

@@ -84,7 +84,7 @@ pub struct MessagePage {
 
 impl Operation for RoomMessages {
     fn audit(&self) -> Audit {
-        Audit::Routine(format!("read the archive of the room {}", self.room))
+        Audit::Read(format!("read the archive of the room {}", self.room))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<MessagePage> {

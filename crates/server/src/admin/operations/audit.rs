@@ -2,6 +2,7 @@
 
 use clap::Args;
 use conclave_cluster::meta::{ActorKind, ApiRight, AuditOutcome, AuditRow, Meta};
+use conclave_node::membership::AuditText;
 use conclave_xmpp::Feature;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,7 +10,7 @@ use serde_json::json;
 
 use super::unix_seconds;
 use crate::admin::pages::row;
-use crate::admin::{AdminContext, AdminError, AdminResult, LIST_MAX, Page, Query, changes};
+use crate::admin::{AdminContext, AdminError, AdminResult, LIST_MAX, Page, Query};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{ActorKindName, After, OutcomeName, SearchText};
 
@@ -21,16 +22,16 @@ pub struct AuditLine {
     pub time: u64,
     /// The node that took the request
     pub node: u32,
-    /// The kind of actor
+    /// The kind of actor. `batch` is an import, an export, or a round through the directory
     #[schemars(with = "ActorKindName")]
     pub kind: String,
     /// The bare JID of the admin, the name of the token, or `admin socket` for a command
     pub actor: String,
     /// The operation id of the call, or a description of the command
     pub action: String,
-    /// The arguments of the call that are not secret. A text that was cut ends in an ellipsis
+    /// The arguments of the call that are not secret, or the login user that a command has named. A text that was cut ends in an ellipsis
     pub arguments: String,
-    /// What the call does, as a sentence. Absent for commands, for actions from a client, and for rows from before feature level 21
+    /// What the call does, as a sentence. Absent for commands, whose `action` is a sentence, and for rows from before feature level 21
     #[serde(skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
     /// `unknown` if the action still runs, its node has crashed, or the cluster has not confirmed it
@@ -48,21 +49,24 @@ impl AuditLine {
             ActorKind::Admin => "admin",
             ActorKind::Command => "command",
             ActorKind::Token => "token",
+            ActorKind::Batch => "batch",
         };
         let (outcome, link) = match row.outcome {
             AuditOutcome::Unknown => ("unknown", None),
             AuditOutcome::Done { link } => ("done", link),
+            AuditOutcome::Unchanged => ("unchanged", None),
             AuditOutcome::Refused => ("refused", None),
         };
 
-        let (action, description) = changes::split_action(row);
+        let AuditText { call, sentence, .. } = AuditText::of_row(row);
+        let description = call.and(Some(sentence)).filter(|sentence| !sentence.is_empty());
         AuditLine {
             id: number.to_string(),
             time: unix_seconds(row.time),
             node: row.node,
             kind: kind.to_owned(),
             actor: row.actor.clone(),
-            action: action.to_owned(),
+            action: call.unwrap_or(sentence).to_owned(),
             arguments: row.arguments.clone(),
             description: description.map(str::to_owned),
             outcome: outcome.to_owned(),
@@ -77,9 +81,16 @@ impl AuditLine {
         let link = self.link.as_ref().map(|id| format!(", link {id}")).unwrap_or_default();
         match &self.description {
             Some(description) => format!("{description} ({}): {outcome}{link}", request.trim_end()),
-            None => format!("{}: {outcome}{link}", request.trim_end()),
+            None if self.arguments.is_empty() => format!("{}: {outcome}{link}", self.action),
+            None => format!("{} ({}): {outcome}{link}", self.action, self.arguments),
         }
     }
+}
+
+/// Names the login user of a command, for the rows of the later requests on its connection.
+#[derive(Serialize, Deserialize)]
+pub struct Introduce {
+    pub user: String,
 }
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]

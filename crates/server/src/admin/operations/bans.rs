@@ -9,9 +9,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use super::former_meta;
 use super::refusals::ask_meta;
+use crate::admin::cluster::utc;
 use crate::admin::pages::{page, row};
-use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Done, LIST_MAX, Operation, Page, Query};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Done, Effect, LIST_MAX, Operation, Page, Query};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{After, BanReason, RemoteAddress};
 
@@ -67,6 +69,10 @@ impl Operation for BanAdd {
         Audit::Always(format!("ban {:?}", self.jid))
     }
 
+    fn effect(done: &Done) -> Effect {
+        done.effect.clone()
+    }
+
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
         let node = context.node();
         let jid = parse(node, &self.jid)?;
@@ -108,6 +114,10 @@ pub struct BanDel(pub BanShow);
 impl Operation for BanDel {
     fn audit(&self) -> Audit {
         Audit::Always(format!("lift the ban of {:?}", self.0.jid))
+    }
+
+    fn effect(done: &Done) -> Effect {
+        done.effect.clone()
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
@@ -166,11 +176,19 @@ fn check_bannable(node: &Node, jid: &BareJid) -> Result<(), String> {
 async fn commit(node: &Node, jid: BareJid, ban: Option<Ban>) -> AdminResult<Done> {
     // An older leader could not read the request.
     node.cluster.meta().borrow().check_level(Feature::Bans)?;
+    let former = former_meta(node).await;
     ask_meta(node, MetaRequest::Ban(jid.clone(), ban)).await?;
 
     // The gateway may be another node, and a purge that follows should be the last word.
     node.cluster.wait_for_peers().await;
-    Ok(Done { account: jid.to_string() })
+
+    let meta = node.cluster.meta().borrow().clone();
+    let effect = match former.as_ref().map(|former| former.bans().of(&jid)) {
+        Some(former) if former == meta.bans().of(&jid) => Effect::unchanged(),
+        Some(Some(former)) => Effect::replaced(format!("banned by {} at {}", former.actor, utc(former.time.0 * 1000))),
+        Some(None) | None => Effect::default(),
+    };
+    Ok(Done::of(&jid, effect))
 }
 
 pub(crate) fn calls() -> Vec<Call> {

@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::accounts::{UserAdd, UserPassword};
-use crate::admin::{AdminContext, AdminResult, Audit, Done, Operation};
+use crate::admin::{AdminContext, AdminResult, Audit, Done, Effect, Operation};
 use crate::http::api::schema::AccountName;
 
 const HOUR_MS: u64 = 3_600_000;
@@ -95,9 +95,9 @@ impl Operation for UserAdd {
         Audit::Always(format!("add the account {:?}", self.0.name))
     }
 
-    async fn subject(&self, node: &Node) -> Option<String> {
+    async fn sentence(&self, node: &Node) -> Option<String> {
         node.accounts.holder(&node.accounts.account(&self.0.name).ok()?)?.trashed?;
-        Some("and erase the deleted one of that name".to_owned())
+        Some(format!("{} and erase the deleted one of that name", self.audit().into_sentence()?))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<AccountChanged> {
@@ -116,11 +116,11 @@ pub struct UserAddNew(pub UserPassword);
 
 impl Operation for UserAddNew {
     fn audit(&self) -> Audit {
-        Audit::Always(format!("add the account {:?}", self.0.name))
+        Audit::Batch(format!("add the account {:?}", self.0.name))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
         let account = context.node().accounts.add(&self.0.name, &self.0.password).await?;
-        Ok(Done { account: account.to_string() })
+        Ok(Done::of(&account, Effect::default()))
     }
 }

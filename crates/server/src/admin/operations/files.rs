@@ -74,9 +74,10 @@ impl Operation for FileDelete {
         }
     }
 
-    async fn subject(&self, node: &Node) -> Option<String> {
+    async fn sentence(&self, node: &Node) -> Option<String> {
         let described = timeout(LOOKUP_MAX, node.transfers.describe(self.path()?)).await.ok()?;
-        described.ok().map(|record| format!("of {} with {} bytes", record.owner, record.size))
+        let record = described.ok()?;
+        Some(format!("{} of {} with {} bytes", self.audit().into_sentence()?, record.owner, record.size))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<FileDeleted> {

@@ -144,15 +144,20 @@ pub struct UserInvite {
     pub full_name: Option<String>,
 }
 
+impl UserInvite {
+    fn text(&self, groups: &str) -> String {
+        let invitee = self.name.as_ref().map_or_else(|| "a person".to_owned(), |name| format!("{name:?}"));
+        if groups.is_empty() { format!("invite {invitee}") } else { format!("invite {invitee} to the groups {groups}") }
+    }
+}
+
 impl Operation for UserInvite {
     fn audit(&self) -> Audit {
-        let invitee = self.name.as_ref().map_or_else(|| "a person".to_owned(), |name| format!("{name:?}"));
-        let groups = if self.groups.is_empty() { String::new() } else { format!(" to the groups {}", listed(&self.groups)) };
-        Audit::Always(format!("invite {invitee}{groups}"))
+        Audit::Always(self.text(&listed(&self.groups)))
     }
 
-    async fn subject(&self, node: &Node) -> Option<String> {
-        teams::named(&self.groups, node)
+    async fn sentence(&self, node: &Node) -> Option<String> {
+        Some(self.text(&listed(self.groups.iter().map(|group| group.name(node)))))
     }
 
     fn link(made: &InvitationMade) -> Option<&str> {

@@ -56,7 +56,7 @@ impl Operation for ImportDirectMessages {
             DirectBatch::Archive { is_first, .. } => *is_first,
             DirectBatch::Offline { messages } => !messages.is_empty(),
         };
-        Audit::once(is_noted, format!("import messages of the account {:?}", self.name))
+        Audit::once_in_batch(is_noted, format!("import messages of the account {:?}", self.name))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<DirectImport> {

@@ -70,7 +70,7 @@ impl Operation for RoomSay {
         let post = Post { body, json: json.map(|json| json.to_string()), subject, id, nick, from };
 
         let (room, receipt) = context.rooms().send(&room, post.into_request()).await?;
-        Ok(RoomChanged { room: room.to_string(), stanza_id: receipt.as_ref().and_then(stanza_id_of) })
+        Ok(RoomChanged { stanza_id: receipt.as_ref().and_then(stanza_id_of), ..RoomChanged::of(&room) })
     }
 }
 
@@ -141,7 +141,7 @@ async fn invite(
         Err(why) => return Ok(Err(why.refusal(&room))),
     };
     if rooms.invite(room.clone(), jid.clone(), inviter, invitation).await? {
-        return Ok(Ok(RoomChanged { room: room.to_string(), stanza_id: None }));
+        return Ok(Ok(RoomChanged::of(&room)));
     }
     let member = if is_new_member { format!("; {jid} is now a member of {room} and can join it") } else { String::new() };
     let text = format!("{jid} takes no message from this room now, so the invitation was not delivered{member}");

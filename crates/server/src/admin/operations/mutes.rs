@@ -6,6 +6,7 @@ use conclave_muc::service_request::ServiceRequest;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::admin::cluster::units::span;
 use crate::admin::{AdminContext, AdminResult, Audit, Operation, RoomChanged};
 use crate::args::positive_seconds;
 use crate::http::api::calls::{Call, Verb};
@@ -32,12 +33,17 @@ pub struct RoomMute {
 
 impl Operation for RoomMute {
     fn audit(&self) -> Audit {
-        Audit::Routine(format!("mute {:?} in the room {}", self.jid, self.room))
+        Audit::Routine(format!("mute {:?} for {} in the room {}", self.jid, span(self.seconds.into()), self.room))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
         let jid = context.rooms().domains().account(&self.jid)?;
-        context.rooms().change(&self.room, ServiceRequest::Mute { jid, seconds: self.seconds, reason: self.reason }).await
+        let note = context.rooms().note_on(&jid);
+
+        let request = ServiceRequest::Mute { jid, seconds: self.seconds, reason: self.reason };
+        let mut changed = context.rooms().change(&self.room, request).await?;
+        changed.effect.notes.extend(note);
+        Ok(changed)
     }
 }
 

@@ -19,7 +19,7 @@ use tokio::time::sleep;
 use super::archive::example_message;
 use super::in_time;
 use crate::admin::message_json::MessageJson;
-use crate::admin::{AdminContext, AdminError, AdminResult, Audit, LIST_MAX, Operation, Reason, room_actions};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, LIST_MAX, Operation, Reason, room_actions};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{AccountName, PurgeCursor, ReasonText, RoomName, Time};
 use scan::Scan;
@@ -142,8 +142,13 @@ impl Operation for Purge {
         match self.messages.cursor {
             None if self.only_undelivered => Audit::Always(format!("wipe the undelivered ones of {}", self.messages)),
             None => Audit::Always(format!("begin to retract {}", self.messages)),
-            Some(_) => Audit::Step(format!("continue to retract {}", self.messages)),
+            Some(_) => Audit::Batch(format!("continue to retract {}", self.messages)),
         }
+    }
+
+    fn effect(page: &PurgePage) -> Effect {
+        let count = page.retracted.len();
+        Effect { detail: Some(format!("{count} retracted")), ..Effect::unless(count == 0 && !page.has_wiped_undelivered) }
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<PurgePage> {

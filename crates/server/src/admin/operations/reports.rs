@@ -14,7 +14,7 @@ use super::archive::Direction;
 use super::in_time;
 use super::refusals::ask_meta;
 use crate::admin::rooms::Rooms;
-use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Done, Operation, Query};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Done, Effect, Operation, Query};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{Address, DirectionName, Time};
 
@@ -146,7 +146,7 @@ impl Reported {
         // An older leader could not read the request.
         node.cluster.meta().borrow().check_level(Feature::SpamCleanup)?;
         ask_meta(node, MetaRequest::CloseReports(address.clone(), until)).await?;
-        Ok(Done { account: address.to_string() })
+        Ok(Done { account: address.to_string(), effect: Effect::default() })
     }
 }
 

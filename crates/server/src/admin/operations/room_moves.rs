@@ -139,7 +139,7 @@ impl Query for GetImportTerms {
 
 impl Operation for ImportRoom {
     fn audit(&self) -> Audit {
-        Audit::once(self.step == ImportStep::Finish, format!("import the room {}", self.room))
+        Audit::once_in_batch(self.step == ImportStep::Finish, format!("import the room {}", self.room))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomImport> {
@@ -188,14 +188,15 @@ impl Operation for ImportMessages {
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
         let ImportMessages { room, after, shows_jids, results } = self;
         let request = ServiceRequest::Import { after, shows_jids, results: parse(&results)? };
-        ask(context.node(), &context.node().domains().room(&room)?, &request).await?;
-        Ok(RoomChanged { room, stanza_id: None })
+        let room = context.node().domains().room(&room)?;
+        ask(context.node(), &room, &request).await?;
+        Ok(RoomChanged::of(&room))
     }
 }
 
 impl Operation for ExportRoom {
     fn audit(&self) -> Audit {
-        Audit::once(self.page.is_none(), format!("export the room {}", self.room))
+        Audit::once_in_batch(self.page.is_none(), format!("export the room {}", self.room))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Exported> {

@@ -10,7 +10,8 @@ use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_cluster::meta::ApiRight;
 use conclave_muc::change::Destruction;
 use conclave_muc::config::short_name;
-use conclave_muc::service_request::{ServiceRequest, ShownOption};
+use conclave_muc::sentences;
+use conclave_muc::service_request::{Preview, ServiceRequest, ShownOption};
 use conclave_xmpp::BareJid;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -21,13 +22,22 @@ use super::{in_time, listed, unix_seconds};
 use crate::admin::pages::page;
 use crate::admin::prefix::Prefix;
 use crate::admin::rooms::{IdleRoomLine, OptionLine, RoomRow, RoomShown};
-use crate::admin::{AdminContext, AdminError, AdminResult, Audit, LIST_MAX, Operation, Page, Query, RoomChanged};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, LIST_MAX, Operation, Page, Query, RoomChanged};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{Address, Affiliations, FormOptions, ReasonText, RoomName};
 use combined::{DestroyIdle, ListRooms, ShowRoom};
 
-/// The options whose change can destroy a room or its messages.
-const RETENTION_OPTIONS: [&str; 3] = ["persistentroom", "archivedays", "archivemessages"];
+/// The options whose change can destroy a room or its messages, or open it. Their change is never routine.
+const GRAVE_OPTIONS: [&str; 8] = [
+    "persistentroom",
+    "archivedays",
+    "archivemessages",
+    "membersonly",
+    "passwordprotectedroom",
+    "roomsecret",
+    "siteonly",
+    "guests",
+];
 
 /// The values of a room's configuration form (XEP-0045 §10.2), by field name. A name may omit the prefix `muc#roomconfig_`.
 pub type OptionValues = BTreeMap<String, Vec<String>>;
@@ -141,7 +151,8 @@ pub struct RoomCreate {
 
 impl Operation for RoomCreate {
     fn audit(&self) -> Audit {
-        let options = if self.options.is_empty() { String::new() } else { format!(" with {}", listed(self.options.keys())) };
+        let options =
+            if self.options.is_empty() { String::new() } else { format!(" with {}", sentences::options(&self.options)) };
         Audit::Routine(format!("create the room {}{options}", self.room))
     }
 
@@ -151,9 +162,13 @@ impl Operation for RoomCreate {
         // The last affiliation for a JID wins. `owner` comes last, so that no entry of `affiliations` overrides it.
         let all = self.affiliations.into_iter().chain(self.owner.map(|owner| (owner, "owner".to_owned())));
         let exists = |account: &BareJid| rooms.may_exist(account);
-        let affiliations =
+        let affiliations: Vec<_> =
             all.map(|(jid, given)| Ok((domains.affiliate(&jid, &given, exists)?, given))).collect::<Result<_, AdminError>>()?;
-        rooms.change(&self.room, ServiceRequest::Create { options: self.options, affiliations }).await
+        let notes = Vec::from_iter(affiliations.iter().filter_map(|(jid, _)| rooms.note_on(jid)).take(LIST_MAX));
+
+        let mut created = rooms.change(&self.room, ServiceRequest::Create { options: self.options, affiliations }).await?;
+        created.effect.notes = notes;
+        Ok(created)
     }
 }
 
@@ -170,20 +185,27 @@ pub struct RoomSet {
 
 impl Operation for RoomSet {
     fn audit(&self) -> Audit {
-        let text = format!("set {} of the room {}", listed(self.options.keys()), self.room);
+        let text = format!("set {} of the room {}", sentences::options(&self.options), self.room);
+        let is_grave = self.options.keys().any(|name| GRAVE_OPTIONS.contains(&short_name(name)));
+        if is_grave { Audit::Always(text) } else { Audit::Routine(text) }
+    }
 
-        // Only the values tell whether the change destroys anything.
-        let retention = self.options.iter().filter(|(name, _)| RETENTION_OPTIONS.contains(&short_name(name)));
-        let retention = Vec::from_iter(retention.map(|(name, values)| format!("{name}={:?}", values.join(" "))));
-        if retention.is_empty() {
-            return Audit::Routine(text);
-        }
-
-        Audit::Always(format!("{text}, with {}", retention.join(", ")))
+    fn effect(changed: &RoomChanged) -> Effect {
+        changed.effect.clone()
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
-        context.rooms().change(&self.room, ServiceRequest::Configure(self.options)).await
+        let has_row = self.audit().for_actor(context.actor).is_some();
+        let request = ServiceRequest::Configure(self.options);
+        if !has_row {
+            return context.rooms().change(&self.room, request).await;
+        }
+
+        let describe = |Preview { options, .. }| {
+            let former = sentences::options(options.iter().map(|option| (&option.name, &option.values)));
+            if former.is_empty() { Effect::default() } else { Effect::replaced(former) }
+        };
+        context.rooms().change_with_effect(&self.room, request, describe).await
     }
 }
 
@@ -218,21 +240,36 @@ impl Operation for RoomDestroy {
         Audit::Always(format!("{verb} the room {}", self.room))
     }
 
+    fn effect(changed: &RoomChanged) -> Effect {
+        changed.effect.clone()
+    }
+
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
         let alternate = self.alternate.map(|alternate| context.rooms().domains().any_room(&alternate)).transpose()?;
         let end = Destruction { alternate, reason: self.reason, ..Destruction::default() };
         let request = ServiceRequest::Destroy { end, idle_days: self.idle_days };
+        let room = context.rooms().domains().room(&self.room)?;
+        let effect = Effect { detail: lost_by_groups(&context.rooms().groups_of(&room)), ..Effect::default() };
         if !self.now {
-            return context.rooms().change(&self.room, request).await;
+            return Ok(RoomChanged { effect, ..context.rooms().change(&self.room, request).await? });
         }
 
         // Earlier rooms of that name are not this command's to erase, unless they have the same archive.
-        let (node, room) = (context.node(), context.rooms().domains().room(&self.room)?);
+        let node = context.node();
         let last_earlier = trash::rooms::at(node, &room).await?.last().map_or(0, |earlier| earlier.line.id);
         let destroyed = context.rooms().change(&self.room, request).await?;
 
         trash::rooms::erase_after(node, &room, last_earlier).await?;
-        Ok(destroyed)
+        Ok(RoomChanged { effect, ..destroyed })
+    }
+}
+
+fn lost_by_groups(names: &[String]) -> Option<String> {
+    let quoted = listed(names.iter().map(|name| format!("{name:?}")));
+    match names.len() {
+        0 => None,
+        1 => Some(format!("the group {quoted} loses it")),
+        _ => Some(format!("the groups {quoted} lose it")),
     }
 }
 

@@ -11,9 +11,9 @@ use serde_json::json;
 
 use super::accounts::{UserList, WhichAccount};
 use super::logins::SourceKind;
-use super::names;
+use super::{former_meta, names};
 use crate::admin::pages::row;
-use crate::admin::{AdminContext, AdminResult, Audit, Done, LIST_MAX, Operation, Page, Query};
+use crate::admin::{AdminContext, AdminResult, Audit, Done, Effect, LIST_MAX, Operation, Page, Query};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::SourceName;
 
@@ -85,10 +85,15 @@ impl Operation for UserSuspend {
         Audit::Always(format!("suspend the account {:?}", self.0.name))
     }
 
+    fn effect(done: &Done) -> Effect {
+        done.effect.clone()
+    }
+
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
-        let account = context.node().accounts.set_suspended(&self.0.name, true, context.actor).await?;
+        let account = context.node().accounts.account(&self.0.name)?;
+        let done = set_suspended(context, &account, true).await?;
         context.node().hub.tell_push(&account, PushRequest::Revoke(account.clone(), None)).await;
-        Ok(Done { account: account.to_string() })
+        Ok(done)
     }
 }
 
@@ -97,13 +102,24 @@ pub struct UserUnsuspend(pub WhichAccount);
 
 impl Operation for UserUnsuspend {
     fn audit(&self) -> Audit {
-        Audit::Always(format!("unsuspend the account {:?}", self.0.name))
+        Audit::Always(format!("reinstate the suspended account {:?}", self.0.name))
+    }
+
+    fn effect(done: &Done) -> Effect {
+        done.effect.clone()
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
-        let account = context.node().accounts.set_suspended(&self.0.name, false, context.actor).await?;
-        Ok(Done { account: account.to_string() })
+        set_suspended(context, &context.node().accounts.account(&self.0.name)?, false).await
     }
+}
+
+async fn set_suspended(context: &AdminContext<'_>, account: &BareJid, is_suspended: bool) -> AdminResult<Done> {
+    let former = former_meta(context.node()).await;
+    context.node().accounts.set_suspended(account.as_str(), is_suspended, context.actor).await?;
+
+    let was_so = former.is_some_and(|meta| meta.accounts().get(account).is_some_and(|found| found.is_suspended == is_suspended));
+    Ok(Done::of(account, Effect::unless(was_so)))
 }
 
 pub(crate) fn calls() -> Vec<Call> {

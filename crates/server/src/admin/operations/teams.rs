@@ -6,6 +6,7 @@ pub mod replies;
 mod rooms;
 
 use std::collections::BTreeSet;
+use std::fmt::Display;
 
 use clap::Args;
 use conclave_cluster::delivery::teams::TeamQuery;
@@ -18,9 +19,9 @@ use serde::{Deserialize, Serialize};
 use super::listed;
 use crate::admin::pages::page;
 use crate::admin::rooms::Rooms;
-use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Page, Query, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, Operation, Page, Query, Reason};
 use crate::http::api::schema::{AccountName, After, GroupId, GroupName, RoomName};
-use change::{edit, local_meta, report};
+use change::{edit, local_meta, options, report};
 use replies::{GroupLine, GroupShown};
 
 pub(crate) use calls::calls;
@@ -79,7 +80,13 @@ pub struct GroupCreate {
 
 impl Operation for GroupCreate {
     fn audit(&self) -> Audit {
-        Audit::Always(format!("create the group {:?} with {:?} and the rooms {:?}", self.name, self.members, self.rooms))
+        let mut text = format!("create the group {:?}", self.name);
+        for (what, names) in [("members", &self.members), ("rooms", &self.rooms)] {
+            if !names.is_empty() {
+                text = format!("{text}; {what}: {}", listed(names));
+            }
+        }
+        Audit::Always(text)
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
@@ -147,14 +154,20 @@ pub struct GroupDelete {
     pub now: bool,
 }
 
+impl GroupDelete {
+    fn text(&self, group: &dyn Display) -> String {
+        let verb = if self.now { "delete and erase" } else { "delete" };
+        format!("{verb} the group {group}")
+    }
+}
+
 impl Operation for GroupDelete {
     fn audit(&self) -> Audit {
-        let verb = if self.now { "delete and erase" } else { "delete" };
-        Audit::Always(format!("{verb} the group {}", self.group))
+        Audit::Always(self.text(&self.group))
     }
 
-    async fn subject(&self, node: &Node) -> Option<String> {
-        named([&self.group], node)
+    async fn sentence(&self, node: &Node) -> Option<String> {
+        Some(self.text(&self.group.name(node)))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
@@ -193,21 +206,32 @@ pub struct GroupSet {
     pub ldap: Option<bool>,
 }
 
-impl Operation for GroupSet {
-    fn audit(&self) -> Audit {
-        Audit::Always(format!("set the name or options of the group {}", self.group))
+impl GroupSet {
+    fn text(&self, group: &dyn Display) -> String {
+        format!("set {} of the group {group}", options(&self.edit()))
     }
 
-    async fn subject(&self, node: &Node) -> Option<String> {
-        let old_name = named([&self.group], node);
-        let new_name = self.name.as_ref().map(|name| format!("and rename it to {name:?}"));
-        old_name.into_iter().chain(new_name).reduce(|old, new| format!("{old} {new}"))
+    fn edit(&self) -> TeamEdit {
+        TeamEdit { name: self.name.clone(), has_contacts: self.contacts, takes_ldap: self.ldap, ..TeamEdit::default() }
+    }
+}
+
+impl Operation for GroupSet {
+    fn audit(&self) -> Audit {
+        Audit::Always(self.text(&self.group))
+    }
+
+    async fn sentence(&self, node: &Node) -> Option<String> {
+        Some(self.text(&self.group.name(node)))
+    }
+
+    fn effect(shown: &GroupShown) -> Effect {
+        shown.effect.clone()
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
         let team = self.group.confirmed(context.node()).await?;
-        let options = TeamEdit { name: self.name, has_contacts: self.contacts, takes_ldap: self.ldap, ..TeamEdit::default() };
-        edit(context.node(), team.id, options, TeamQuery::default()).await
+        edit(context.node(), &team, self.edit(), TeamQuery::default()).await
     }
 }
 
@@ -223,20 +247,30 @@ pub struct GroupAdd {
     pub accounts: Vec<String>,
 }
 
+impl GroupAdd {
+    fn text(&self, group: &dyn Display) -> String {
+        format!("add {} to the group {group}", listed(&self.accounts))
+    }
+}
+
 impl Operation for GroupAdd {
     fn audit(&self) -> Audit {
-        Audit::Always(format!("add {:?} to the group {}", self.accounts, self.group))
+        Audit::Always(self.text(&self.group))
     }
 
-    async fn subject(&self, node: &Node) -> Option<String> {
-        named([&self.group], node)
+    async fn sentence(&self, node: &Node) -> Option<String> {
+        Some(self.text(&self.group.name(node)))
+    }
+
+    fn effect(shown: &GroupShown) -> Effect {
+        shown.effect.clone()
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
         let node = context.node();
         let add = parse_accounts(node, &self.accounts)?;
         let team = self.group.confirmed(node).await?;
-        edit(node, team.id, TeamEdit { add, ..TeamEdit::default() }, TeamQuery::default()).await
+        edit(node, &team, TeamEdit { add, ..TeamEdit::default() }, TeamQuery::default()).await
     }
 }
 
@@ -251,13 +285,19 @@ pub struct GroupRemove {
     pub account: String,
 }
 
+impl GroupRemove {
+    fn text(&self, group: &dyn Display) -> String {
+        format!("remove {} from the group {group}", self.account)
+    }
+}
+
 impl Operation for GroupRemove {
     fn audit(&self) -> Audit {
-        Audit::Always(format!("remove {:?} from the group {}", self.account, self.group))
+        Audit::Always(self.text(&self.group))
     }
 
-    async fn subject(&self, node: &Node) -> Option<String> {
-        named([&self.group], node)
+    async fn sentence(&self, node: &Node) -> Option<String> {
+        Some(self.text(&self.group.name(node)))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
@@ -269,7 +309,7 @@ impl Operation for GroupRemove {
         }
 
         let query = remaining(team.rooms.keys(), [&account]);
-        edit(node, team.id, TeamEdit { remove: [account].into(), ..TeamEdit::default() }, query).await
+        edit(node, &team, TeamEdit { remove: [account].into(), ..TeamEdit::default() }, query).await
     }
 }
 
@@ -284,13 +324,23 @@ pub struct GroupAttach {
     pub room: String,
 }
 
+impl GroupAttach {
+    fn text(&self, group: &dyn Display) -> String {
+        format!("attach the room {} to the group {group}", self.room)
+    }
+}
+
 impl Operation for GroupAttach {
     fn audit(&self) -> Audit {
-        Audit::Always(format!("attach the room {:?} to the group {}", self.room, self.group))
+        Audit::Always(self.text(&self.group))
     }
 
-    async fn subject(&self, node: &Node) -> Option<String> {
-        named([&self.group], node)
+    async fn sentence(&self, node: &Node) -> Option<String> {
+        Some(self.text(&self.group.name(node)))
+    }
+
+    fn effect(shown: &GroupShown) -> Effect {
+        shown.effect.clone()
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
@@ -299,20 +349,26 @@ impl Operation for GroupAttach {
         let team = self.group.confirmed(node).await?;
 
         let created = rooms::check(node, &room).await?;
-        edit(node, team.id, TeamEdit { attach: [(room, created)].into(), ..TeamEdit::default() }, TeamQuery::default()).await
+        edit(node, &team, TeamEdit { attach: [(room, created)].into(), ..TeamEdit::default() }, TeamQuery::default()).await
     }
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]
 pub struct GroupDetach(pub GroupAttach);
 
+impl GroupDetach {
+    fn text(&self, group: &dyn Display) -> String {
+        format!("detach the room {} from the group {group}", self.0.room)
+    }
+}
+
 impl Operation for GroupDetach {
     fn audit(&self) -> Audit {
-        Audit::Always(format!("detach the room {:?} from the group {}", self.0.room, self.0.group))
+        Audit::Always(self.text(&self.0.group))
     }
 
-    async fn subject(&self, node: &Node) -> Option<String> {
-        named([&self.0.group], node)
+    async fn sentence(&self, node: &Node) -> Option<String> {
+        Some(self.text(&self.0.group.name(node)))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
@@ -324,20 +380,8 @@ impl Operation for GroupDetach {
         }
 
         let query = remaining([&room], &team.members);
-        edit(node, team.id, TeamEdit { detach: [room].into(), ..TeamEdit::default() }, query).await
+        edit(node, &team, TeamEdit { detach: [room].into(), ..TeamEdit::default() }, query).await
     }
-}
-
-/// Gives the audit trail the names of the groups that a caller has not named. An id says nothing once its group is deleted.
-pub(super) fn named<'a>(groups: impl IntoIterator<Item = &'a WhichGroup>, node: &Node) -> Option<String> {
-    let meta = local_meta(node);
-    let missing_name = |group: &WhichGroup| {
-        let name = format!("{:?}", group.find(&meta).ok()?.name);
-        (name != group.to_string()).then_some(name)
-    };
-
-    let names = listed(groups.into_iter().filter_map(missing_name));
-    (!names.is_empty()).then(|| format!("named {names}"))
 }
 
 /// The ids of the groups that an invitation names, each once.

@@ -132,11 +132,11 @@ struct Undone {
 
 impl Operation for TrashUndo {
     fn audit(&self) -> Audit {
-        Audit::Always(format!("undo {:?} of the trash", self.item))
+        Audit::Always(format!("bring back {:?} from the trash", self.item))
     }
 
-    async fn subject(&self, node: &Node) -> Option<String> {
-        describe(node, &self.item).await
+    async fn sentence(&self, node: &Node) -> Option<String> {
+        describe(node, &self.item, "bring back").await
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Obeyed> {
@@ -153,11 +153,11 @@ pub struct TrashErase(pub TrashUndo);
 
 impl Operation for TrashErase {
     fn audit(&self) -> Audit {
-        Audit::Always(format!("erase {:?} of the trash", self.0.item))
+        Audit::Always(format!("erase {:?} from the trash", self.0.item))
     }
 
-    async fn subject(&self, node: &Node) -> Option<String> {
-        describe(node, &self.0.item).await
+    async fn sentence(&self, node: &Node) -> Option<String> {
+        describe(node, &self.0.item, "erase").await
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Obeyed> {
@@ -209,13 +209,13 @@ async fn with_id(node: &Node, id: &str) -> Result<Option<Found>, AdminError> {
 }
 
 /// Gives the audit trail the item's name and who has ended it. Nothing else knows them once the item has left the trash.
-async fn describe(node: &Node, item: &str) -> Option<String> {
+async fn describe(node: &Node, item: &str, verb: &str) -> Option<String> {
     node.cluster.meta().borrow().has(Feature::Trash).then_some(())?;
     let Found { kind, line } = find(&AdminContext::of_socket(node), item).await.ok()?;
 
-    let name = (line.id == item && line.name != item && !kind.has_names_of_users()).then(|| format!("named {:?}", line.name));
-    let actor = line.actor.map(|actor| format!("which {actor} had ended"));
-    name.into_iter().chain(actor).reduce(|name, actor| format!("{name}, {actor}"))
+    let name = if kind.has_names_of_users() { &line.id } else { &line.name };
+    let actor = line.actor.as_ref().map(|actor| format!(", which {actor} had ended")).unwrap_or_default();
+    Some(format!("{verb} the {} {name:?} from the trash{actor}", line.kind))
 }
 
 fn may_see(context: &AdminContext<'_>, kind: &dyn Kind) -> bool {

@@ -49,7 +49,8 @@ fn fetch(mut request: RoomMessages, node: &WhichNode) -> Result<Vec<MessageJson>
 /// As in `2026-01-31T14:05:09.120Z  000000000000002a5f1c0a7be2d94e63  Romeo (romeo@example.org): Hello`.
 pub(super) fn for_people(message: &MessageJson) -> String {
     let id = message.id.as_deref().unwrap_or_default();
-    let nick = message.nick.as_deref().unwrap_or("the room");
+    let moderator = message.xml.as_deref().filter(|_| message.nick.is_none()).and_then(moderator);
+    let nick = message.nick.as_deref().or(moderator.as_deref()).unwrap_or("the room");
     let jid = message.jid.as_ref().map(|jid| format!(" ({jid})")).unwrap_or_default();
     format!("{}  {id}  {nick}{jid}: {}", message.time, text(message))
 }
@@ -82,6 +83,14 @@ fn attached_urls(xml: &str) -> Vec<String> {
     payloads.iter().filter_map(|payload| payload.child("url", OOB)).map(|url| url.text().trim().to_owned()).collect()
 }
 
+/// The nick of the moderator, if these payloads are the room's notice of a retraction (XEP-0425 §3.1).
+fn moderator(xml: &str) -> Option<String> {
+    let payloads = stanza_text::elements(xml.as_bytes()).ok()?;
+    let retract = payloads.iter().find(|payload| payload.is("retract", ns::RETRACT))?;
+    let (_, nick) = retract.child("moderated", ns::MODERATE)?.attribute("by")?.split_once('/')?;
+    Some(nick.to_owned())
+}
+
 /// The short form of the retraction among these payloads, if there is one.
 fn retraction(xml: &str) -> Option<String> {
     let payloads = stanza_text::elements(xml.as_bytes()).ok()?;
@@ -96,6 +105,15 @@ fn a_notice_shows_only_the_id_and_the_reason() {
     let xml = "<retract xmlns='urn:xmpp:message-retract:1' id='7'><reason>spam</reason></retract>";
     let notice: MessageJson = serde_json::from_value(serde_json::json!({"time": "T", "xml": xml})).unwrap();
     assert_eq!(text(&notice), "[retracts 7: spam]");
+}
+
+#[test]
+fn a_notice_names_its_moderator() {
+    for (by, expected) in [("garden@rooms/Nurse", "T    Nurse: [retracts 7]"), ("garden@rooms", "T    the room: [retracts 7]")] {
+        let moderated = format!("<moderated xmlns='urn:xmpp:message-moderate:1' by='{by}'/>");
+        let xml = format!("<retract xmlns='urn:xmpp:message-retract:1' id='7'>{moderated}</retract>");
+        assert_eq!(for_people(&serde_json::from_value(serde_json::json!({"time": "T", "xml": xml})).unwrap()), expected);
+    }
 }
 
 #[test]

@@ -69,6 +69,10 @@ impl Rooms for House {
         account.local() == Some("ann")
     }
 
+    fn groups_of(&self, _: &BareJid) -> Vec<String> {
+        Vec::new()
+    }
+
     async fn list(&self, _: WhichRooms) -> Result<(Vec<RoomRow>, bool), String> {
         Ok(((0..self.0).rev().map(room).collect(), false))
     }
@@ -84,6 +88,7 @@ impl Rooms for House {
         let exists = (0..self.0).map(room).any(|line| line.room == asked.as_str());
         match request {
             _ if !exists => Ok(Err(NotDone::NoRoom)),
+            ServiceRequest::Preview(_) => Ok(Ok(None)),
             ServiceRequest::Destroy { end, idle_days: None } if end == Destruction::default() => Ok(Ok(None)),
             request => Err(format!("{asked} is asked to {request:?}")),
         }

@@ -6,6 +6,7 @@ use super::{Typed, WithPassword, change};
 use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::admins::{Grant, GrantAdmin, RevokeAdmin};
 use crate::args::WhichNode;
+use crate::cli::effect;
 use crate::terminal;
 
 #[derive(Args, Debug)]
@@ -37,12 +38,12 @@ pub(super) fn run(asked: &UserAdmin, node: &WhichNode) -> Result<String, CliErro
         response = grant(read()?)?;
     }
 
-    let Grant::AdminGranted { account, url, .. } = response else {
+    let Grant::AdminGranted { account, url, effect, .. } = response else {
         return Err(CliError::Refused("the node has not taken the password, and nothing was changed".to_owned()));
     };
     let done = format!("{account} is a console admin");
     Ok(match url {
         Some(url) => terminal::line(&format!("{done}; choose the password within a day at")) + &terminal::line(&url),
-        None => terminal::line(&done),
+        None => effect::line(&done, &effect),
     })
 }

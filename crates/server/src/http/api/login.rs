@@ -6,6 +6,7 @@ use conclave_cluster::meta::{Actor, ApiToken, AuditOutcome, CheckedLogin, Consol
 use conclave_node::Node;
 use conclave_node::accounts::AccountError;
 use conclave_node::accounts::outside_logins::Verified;
+use conclave_node::membership::AuditText;
 use conclave_node::ticks;
 use conclave_streams::client::RemoteEnd;
 use conclave_xmpp::sasl::Denial;
@@ -22,10 +23,9 @@ use super::reply::Reply;
 use super::schema::{AccountName, Password};
 use super::service::Api;
 use super::work::Work;
-use crate::admin::changes::{self, ApiCall};
+use crate::admin::AdminError;
 use crate::admin::operations::cluster::NoFields;
 use crate::admin::operations::tokens::new_secret;
-use crate::admin::{AdminContext, AdminError};
 
 pub enum LoginCall {
     LogIn(LogIn),
@@ -138,16 +138,17 @@ async fn audited(
     arguments: String,
     work: impl Future<Output = Result<Reply, Problem>>,
 ) -> Result<Reply, Problem> {
-    let outcome = |result: &Result<Reply, Problem>| match result {
-        Ok(_) => Some(AuditOutcome::Done { link: None }),
-        Err(problem) if problem.status.is_server_error() => Some(AuditOutcome::Unknown),
-        Err(_) => Some(AuditOutcome::Refused),
-    };
-
     // The ids of these calls read as sentences.
-    let description = id.replace('_', " ");
-    let context = AdminContext { target: node, actor, call: Some(&ApiCall { id, arguments }) };
-    changes::recorded(&context, &description, work, outcome).await
+    let text = AuditText { call: Some(id), sentence: &id.replace('_', " "), arguments: &arguments };
+    let row = node.cluster.audit(actor, text).await;
+
+    let result = work.await;
+    row.finish(match &result {
+        Ok(_) => AuditOutcome::Done { link: None },
+        Err(problem) if problem.status.is_server_error() => AuditOutcome::Unknown,
+        Err(_) => AuditOutcome::Refused,
+    });
+    result
 }
 
 async fn log_in(node: &Node, client: RemoteEnd, verified: Verified) -> Result<Reply, Problem> {

@@ -107,8 +107,8 @@ schemas! {
     TrashItemName = address(), {"example": "3-17"};
     TrashKind = one_of(&["room", "limit", "account", "group", "file"]), {};
     Health = one_of(&["healthy", "degraded", "unavailable"]), {};
-    ActorKindName = one_of(&["admin", "command", "token"]), {};
-    OutcomeName = one_of(&["done", "refused", "unknown"]), {};
+    ActorKindName = one_of(&["admin", "command", "token", "batch"]), {};
+    OutcomeName = one_of(&["done", "unchanged", "refused", "unknown"]), {};
     Affiliation = affiliation(), {};
     Affiliations = map_of(affiliation()), {"example": {"juliet@example.org": "member"}};
     FormOptions = map_of(option_value()), {

@@ -114,7 +114,9 @@ impl World {
                 world.batches.insert(number, shard);
             }),
             // A team keeps its rooms, although none exists here.
-            HomeOutput::Notice(Notice::AskMeta(_) | Notice::AbuseReported(_) | Notice::PrivilegeUsed(_)) => {}
+            HomeOutput::Notice(
+                Notice::AskMeta(_) | Notice::AbuseReported(_) | Notice::PrivilegeUsed(_) | Notice::OwnerActed(_),
+            ) => {}
             HomeOutput::Notice(Notice::Bounce(bounce)) => self.bounce(&bounce),
             HomeOutput::Notice(Notice::Cleared(account, _)) => self.note_cleared(shard, &account),
             other => panic!("there are no rooms: {other:?}"),

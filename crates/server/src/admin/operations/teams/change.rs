@@ -13,7 +13,8 @@ use conclave_xmpp::Feature;
 use serde::{Deserialize, Serialize};
 
 use super::replies::GroupShown;
-use crate::admin::{AdminError, AdminResult, Reason};
+use crate::admin::operations::listed;
+use crate::admin::{AdminError, AdminResult, Effect, Reason};
 
 /// A group, as a caller names it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -41,6 +42,11 @@ impl WhichGroup {
             (Some(team), _) | (_, Some(team)) => Ok(team),
             (None, None) => Err(AdminError::absent(format!("there is no group {self}; `conclave group list` shows all groups"))),
         }
+    }
+
+    /// For the audit trail. An id says nothing once its group is deleted.
+    pub(crate) fn name(&self, node: &Node) -> String {
+        self.find(&local_meta(node)).map_or_else(|_| self.to_string(), |team| format!("{:?}", team.name))
     }
 
     pub(super) async fn confirmed(&self, node: &Node) -> Result<Team, AdminError> {
@@ -80,10 +86,32 @@ pub(crate) async fn confirmed_meta(node: &Node) -> Result<Arc<Meta>, AdminError>
     Ok(meta)
 }
 
-pub(super) async fn edit(node: &Node, id: TeamId, edit: TeamEdit, query: TeamQuery) -> AdminResult<GroupShown> {
+/// `former` is the group as meta's leader has just confirmed it.
+pub(super) async fn edit(node: &Node, former: &Team, edit: TeamEdit, query: TeamQuery) -> AdminResult<GroupShown> {
+    let id = former.id;
     let meta = node.accounts.change_teams(TeamRequest::Edit(id, edit)).await?;
     let team = meta.teams().get(id).ok_or(TeamRefusal::Absent(id))?;
-    Ok(report(node, &meta, team, query).await)
+    Ok(GroupShown { effect: effect(former, team), ..report(node, &meta, team, query).await })
+}
+
+fn effect(former: &Team, now: &Team) -> Effect {
+    let replaced = TeamEdit {
+        name: (former.name != now.name).then(|| former.name.clone()),
+        has_contacts: (former.has_contacts != now.has_contacts).then_some(former.has_contacts),
+        takes_ldap: (former.takes_ldap != now.takes_ldap).then_some(former.takes_ldap),
+        ..TeamEdit::default()
+    };
+    if replaced == TeamEdit::default() { Effect::unless(former == now) } else { Effect::replaced(options(&replaced)) }
+}
+
+/// The options that an edit sets, as in `name="Sales", contacts=true`.
+pub(super) fn options(edit: &TeamEdit) -> String {
+    let options = [
+        edit.name.as_ref().map(|name| format!("name={name:?}")),
+        edit.has_contacts.map(|value| format!("contacts={value}")),
+        edit.takes_ldap.map(|value| format!("ldap={value}")),
+    ];
+    listed(options.into_iter().flatten())
 }
 
 /// Describes a group once all homes have followed `meta`, or the time is up.

@@ -7,6 +7,7 @@ use conclave_xmpp::BareJid;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::admin::Effect;
 use crate::admin::pages::row;
 use crate::http::api::schema::Affiliation;
 
@@ -41,6 +42,8 @@ pub struct GroupShown {
     pub unfit: UnfitItems,
     /// After a removal: up to 1,000 affiliations that the accounts still have in the rooms
     pub remaining: Vec<RemainingLine>,
+    #[serde(default, skip_serializing_if = "Effect::is_empty")]
+    pub effect: Effect,
 }
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug, Default)]
@@ -89,6 +92,7 @@ impl GroupShown {
             pending,
             unfit: UnfitItems { contacts: unfit.contacts, bookmarks: unfit.bookmarks, affiliations: unfit.affiliations },
             remaining: remaining.into_iter().take(REMAINING_MAX).map(RemainingLine::from).collect(),
+            effect: Effect::default(),
         }
     }
 }

@@ -110,7 +110,7 @@ function log(room) {
     cells: (entry) => [
       entry.jid,
       [change(entry), entry.until ? ` until ${dateTime(entry.until)}` : null, entry.reason && small(entry.reason)],
-      roomDomains().includes(entry.by) ? "The service" : entry.by,
+      roomDomains().includes(entry.by) ? "An operator, whom the audit trail names" : entry.by,
       dateTime(entry.time),
     ],
     whenEmpty: () => empty("Nothing yet", "Kicks, mutes, bans and other changes of roles and affiliations appear here."),

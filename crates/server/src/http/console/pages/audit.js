@@ -16,11 +16,11 @@ import { badge, card, empty, heading, small } from "../ui/widgets.js";
  * @property {string} action
  * @property {string} arguments
  * @property {string} [description]
- * @property {"done" | "refused" | "unknown"} outcome
+ * @property {"done" | "unchanged" | "refused" | "unknown"} outcome
  * @property {string | null} link
  */
 
-const KINDS = { admin: "Admin", command: "Command", token: "API token" };
+const KINDS = { admin: "Admin", command: "Command", token: "API token", batch: "Import, export or directory" };
 
 export function auditPage() {
   const actor = searchBox("Actor starts with", () => list.restart());
@@ -52,5 +52,6 @@ function cells(row) {
 /** @param {AuditRow["outcome"]} outcome */
 function outcomeBadge(outcome) {
   if (outcome === "unknown") return badge(outcome, "warn");
+  if (outcome === "unchanged") return badge(outcome);
   return badge(outcome, outcome === "done" ? "good" : "bad");
 }

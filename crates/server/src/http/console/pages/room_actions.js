@@ -1,8 +1,8 @@
 // What an admin does to a room, and to the people in it.
 
-import { call, path, query } from "../api.js";
+import { call, get, path, query } from "../api.js";
 import { accountJid, may, session } from "../session.js";
-import { ask } from "../ui/dialog.js";
+import { ask, confirmLoss } from "../ui/dialog.js";
 import { checkbox, field, input, optional, select, text } from "../ui/fields.js";
 import { localPart } from "../ui/format.js";
 import { itemLink, small } from "../ui/widgets.js";
@@ -85,8 +85,8 @@ export function affiliate(room, current) {
       reasonField(),
     ],
     verb: "Save",
-    submit(form) {
-      const jid = current?.jid ?? (form.has("domain") ? text(form, "jid") : typedAccount(form));
+    async submit(form) {
+      const jid = current?.jid ?? (form.has("domain") ? text(form, "jid") : await checkedAccount(form));
       const change = { affiliation: form.get("affiliation"), domain: !jid.includes("@"), reason: optional(form, "reason") };
       return call("PUT", path`/rooms/${room}/affiliations/${jid}`, change);
     },
@@ -126,8 +126,8 @@ export function ban(room, jid) {
     fields: [!jid && accountField(), field("For", select("seconds", { ...DURATIONS, "": "No limit" }, "")), reasonField()],
     verb: "Ban",
     danger: true,
-    submit(form) {
-      return call("PUT", path`/rooms/${room}/affiliations/${jid ?? typedAccount(form)}`, {
+    async submit(form) {
+      return call("PUT", path`/rooms/${room}/affiliations/${jid ?? (await checkedAccount(form))}`, {
         affiliation: "outcast",
         ...terms(form),
       });
@@ -158,7 +158,7 @@ export function mute(room, jid) {
     fields: [!jid && accountField(), field("For", select("seconds", DURATIONS)), reasonField()],
     verb: "Mute",
     danger: true,
-    submit: (form) => call("PUT", path`/rooms/${room}/mutes/${jid ?? typedAccount(form)}`, terms(form)),
+    submit: async (form) => call("PUT", path`/rooms/${room}/mutes/${jid ?? (await checkedAccount(form))}`, terms(form)),
     done: "The account is muted.",
   });
 }
@@ -185,6 +185,22 @@ function accountField() {
 /** @param {FormData} form */
 function typedAccount(form) {
   return accountJid(text(form, "jid"));
+}
+
+/**
+ * Asks first if the name has no account. It may be a typo, and its next holder would get what the name has.
+ * @param {FormData} form
+ */
+async function checkedAccount(form) {
+  const jid = typedAccount(form);
+  if (!may("accounts") || !jid.toLowerCase().endsWith(`@${session.domain}`)) return jid;
+
+  /** @type {{ accounts: string[] }} */
+  const { accounts } = await get("/accounts", { prefix: jid, limit: 1 });
+  if (accounts[0] !== jid.toLowerCase()) {
+    await confirmLoss(`There is no account ${jid}`, "Check the name. This will apply to whoever gets it later.", "Use this name");
+  }
+  return jid;
 }
 
 /** @param {FormData} form */
