@@ -46,7 +46,7 @@ pub struct Account {
     pub is_imported: bool,
     /// Whether it is a console admin, who may log in to the HTTP API with all permissions. Since feature level 19.
     pub is_admin: bool,
-    /// How often a link has reset the password. Sessions that logged in at a lower count end. Since feature level 19.
+    /// How often a link or an admin has reset the password. Sessions that logged in at a lower count end. Since feature level 19.
     pub resets: u64,
     /// See [`Standing`]. Meta sets this and the next two fields for every request. Since feature level 21.
     pub login_version: u64,
@@ -128,6 +128,8 @@ pub enum AccountRequest {
     Add(BareJid, Credentials),
     /// Changes the password of an existing account.
     SetPassword(BareJid, Credentials),
+    /// Like `SetPassword`, and ends all that the old password has made. Since feature level 22.
+    ResetPassword(BareJid, Credentials),
     /// Deletes an account.
     Delete(BareJid),
     /// A login that an outside source has verified. Creates the account, sets its empty subject, or notes its return.
@@ -223,9 +225,10 @@ pub struct Secret(pub [u8; 32]);
 impl Accounts {
     /// Decides a request. A new account gets the generation `next`.
     pub fn decide(&self, request: &AccountRequest, next: u64) -> Result<AccountChange, AccountRefusal> {
-        use AccountRequest::{Add, Admit, Delete, Import, SetPassword, SetSource, SetSuspended};
+        use AccountRequest::{Add, Admit, Delete, Import, ResetPassword, SetPassword, SetSource, SetSuspended};
         let (Add(jid, _)
         | SetPassword(jid, _)
+        | ResetPassword(jid, _)
         | Delete(jid)
         | Admit(jid, ..)
         | SetSource(jid, ..)
@@ -263,12 +266,18 @@ impl Accounts {
             (&SetSuspended(_, is_suspended), Some(account)) => {
                 Ok(AccountChange::Put(jid.clone(), Account { is_suspended, ..account.clone() }))
             }
-            (SetPassword(..) | Delete(_) | SetSuspended(..) | SetSource(_, _, Source::Password), None) => {
+            (SetPassword(..) | ResetPassword(..) | Delete(_) | SetSuspended(..) | SetSource(_, _, Source::Password), None) => {
                 Err(AccountRefusal::Absent(jid.clone()))
             }
             (SetPassword(_, credentials), Some(account)) if !account.source.is_outside() => put(credentials, &account.source),
+            (ResetPassword(_, credentials), Some(account)) if !account.source.is_outside() => {
+                // The salt is random, so equal credentials mean a retry.
+                let resets = resets + u64::from(*account.credentials != *credentials);
+                let reset = Account::new(credentials.clone(), generation, Source::Password);
+                Ok(AccountChange::Put(jid.clone(), Account { is_suspended, is_admin, resets, ..reset }))
+            }
             (Admit(_, _, source), Some(account)) if account.source.admits(source) => put(&account.credentials, source),
-            (SetPassword(..) | Admit(..), Some(_)) => Err(AccountRefusal::OtherSource(jid.clone())),
+            (SetPassword(..) | ResetPassword(..) | Admit(..), Some(_)) => Err(AccountRefusal::OtherSource(jid.clone())),
             (SetSource(_, _, Source::Password), Some(account)) if !account.source.is_outside() => {
                 put(&account.credentials, &account.source)
             }

@@ -368,7 +368,7 @@ settings! {
         Service, Permissions;
     /// Whether users of other servers and of components need membership to enter or read a room. The room option `siteonly`
     /// overrides it. Turning this on ends their seats, and so destroys a temporary room that has no other occupant
-    pub site_only_rooms: bool = false, switch(), Service, Permissions;
+    pub site_only_rooms: bool = true, switch(), Service, Permissions;
     /// The kinds of event in the feed: message.sent, message.retracted, occupant.joined, occupant.left, occupant.changed,
     /// affiliation.changed, room.created, room.changed, room.destroyed, or `*` for all of these [default: none]
     pub events: EventKinds = EventKinds::default(),
@@ -454,15 +454,18 @@ settings! {
     unauthenticated_bytes_max: usize = 8_192, number(2_048..=1_048_576, "bytes"), Node, Sizes;
     /// Timeout for logging in and binding a resource. Whitespace keepalives do not extend it.
     unauthenticated_seconds_max: u32 = 30, number(1..=3_600, "seconds"), Node, Timeouts;
+    /// Maximum duration of a connection whose account logs in by tokens. The issuer reports no revocation, so the client must then
+    /// log in again. It can resume its session.
+    token_connection_seconds_max: u32 = 86_400, number(0..=2_592_000, "seconds; 0 for no limit"), Node, Timeouts;
     /// Maximum nesting depth of the elements of a stanza. The server walks them recursively.
     depth_max: usize = 64, number(16..=512, "elements"), Node, Sizes;
     /// Maximum number of attributes of one element. Each is compared with all the others.
     attributes_max: usize = 64, number(16..=1_024, "attributes"), Node, Sizes;
     /// Maximum number of concurrent client connections. Each needs a file descriptor.
     connections_max: usize = 20_000, number(1..=1_000_000, "connections"), Node, Connections;
-    /// Maximum number of concurrent connections from one IP address. A whole office may share one address. An IPv6 /64 counts as
-    /// one address.
-    connections_per_address_max: usize = 256, number(0..=1_000_000, "connections; 0 for no limit"), Node, Connections;
+    /// Maximum number of concurrent connections from one IP address. The default suits an office of 500 behind one
+    /// address, with three devices each, at a single node. An IPv6 /64 counts as one address.
+    connections_per_address_max: usize = 2_000, number(0..=1_000_000, "connections; 0 for no limit"), Node, Connections;
     /// Maximum number of concurrent sessions of one account, including stale ones that have not timed out yet.
     sessions_per_account_max: usize = 32, number(1..=10_000, "sessions"), Service, Connections;
     /// Maximum number of rooms that one session may be in. Each seat takes memory on three nodes, and a log entry when the

@@ -41,7 +41,7 @@ pub async fn measure(clusters: &Clusters, newcomers: u16, per_address: u16) -> R
         ("CONCLAVE_TOKEN_SECRET_FILE", secret.path().to_str().ok_or("TMPDIR is not valid UTF-8")?),
         // The defaults, which `conclave dev` would turn off.
         ("CONCLAVE_LOGIN_FAILURES_PER_MINUTE", "10"),
-        ("CONCLAVE_CONNECTIONS_PER_ADDRESS_MAX", "256"),
+        ("CONCLAVE_CONNECTIONS_PER_ADDRESS_MAX", "2000"),
     ];
     let cluster = clusters.start_with(3, &settings).await?;
 

@@ -10,6 +10,7 @@ use crate::features::{
 };
 use crate::request::Service;
 use crate::role::Role;
+use crate::service_request::RoomOptions;
 pub use defaults::RoomDefaults;
 
 /// A room's configuration: all options that its owners can set.
@@ -216,6 +217,24 @@ fn known(fields: &'static [ConfigField], service: &Service) -> impl Iterator<Ite
 /// The name of a field without `muc#roomconfig_`, as operators type it.
 pub fn short_name(var: &str) -> &str {
     var.strip_prefix("muc#roomconfig_").unwrap_or(var)
+}
+
+/// Refuses an operator's empty values that would open a room. A form means "off" by them, but a script means an unset variable.
+pub fn check_not_empty(options: &RoomOptions) -> Result<(), String> {
+    let values_of = |wanted: &str| options.iter().find(|(name, _)| short_name(name) == wanted).map(|(_, values)| values.concat());
+    let is_empty = |name: &str| values_of(name).is_some_and(|value| value.is_empty());
+
+    let default = RoomConfig::default();
+    let fields = FIELDS.iter().chain(NOT_SHOWN);
+    let switches = fields.filter(|field| (field.show)(field.var, &default).kind == Some(FieldKind::Boolean));
+    if let Some(name) = switches.map(|field| short_name(field.var)).find(|name| is_empty(name)) {
+        return Err(format!("{name} has no value; write {name}=1 or {name}=0"));
+    }
+
+    if is_empty("roomsecret") && !matches!(values_of("passwordprotectedroom").as_deref(), Some("0" | "false")) {
+        return Err("roomsecret has no value; to remove the password, write passwordprotectedroom=0".to_owned());
+    }
+    Ok(())
 }
 
 /// Expands short field names, such as `roomname`, in an operator's form. An operator expects every field to take effect, so an

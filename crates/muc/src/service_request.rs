@@ -305,11 +305,6 @@ pub fn trash_id(room: &BareJid, sender: &Session, stanza: &Stanza) -> Option<u64
     payload.attribute("trashed")?.parse().ok()
 }
 
-/// Whether a whole domain can have the affiliation of this name.
-pub fn suits_a_domain(affiliation: &str) -> bool {
-    Affiliation::parse(affiliation).is_some_and(|affiliation| affiliation <= Affiliation::Member)
-}
-
 /// Whether the affiliation of this name keeps an account from having a reserved nick.
 pub fn excludes_a_nick(affiliation: &str) -> bool {
     Affiliation::parse(affiliation).is_some_and(|affiliation| affiliation < Affiliation::Member)

@@ -158,6 +158,18 @@ impl AccountStore {
         Ok(account)
     }
 
+    /// Like `set_password`, and ends the sessions, slots and room tokens of the old password. That needs feature level 22.
+    pub async fn reset_password(&self, name: &str, password: &str, actor: &Actor) -> Result<BareJid, AccountError> {
+        let account = self.account(name)?;
+        let credentials = self.derive(password).await?;
+        let request =
+            if self.meta().has(Feature::ClosedDefaults) { AccountRequest::ResetPassword } else { AccountRequest::SetPassword };
+
+        self.change_as(request(account.clone(), credentials), actor).await?;
+        info!(name: "password_changed", %account, "password reset");
+        Ok(account)
+    }
+
     /// Sets who verifies an account's logins, and creates an outside account if needed. Its sessions stay connected.
     pub async fn set_source(&self, name: &str, source: Source, actor: &Actor) -> Result<BareJid, AccountError> {
         let account = self.account(name)?;

@@ -35,6 +35,7 @@ pub mod startup;
 #[cfg(test)]
 mod tests;
 pub(crate) mod trash_expiry;
+mod upgrade;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

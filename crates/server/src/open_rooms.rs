@@ -5,11 +5,10 @@ use std::time::Duration;
 
 use conclave_cluster::delivery::answer::RoomLine;
 use conclave_cluster::delivery::room_list::WhichRooms;
+use conclave_cluster::meta::SITE_ONLY_ROOMS;
 use conclave_node::Node;
 use tokio::time::sleep;
 use tracing::warn;
-
-pub(crate) const SETTING: &str = "site_only_rooms";
 
 /// How many rooms one request gets from each shard.
 const PAGE_ROOMS: u32 = 1000;
@@ -19,8 +18,7 @@ const RETRY_PAUSE: Duration = Duration::from_secs(10);
 
 /// Warns once after the start of a node that federates, because the line `s2s` also opens the rooms from before it.
 pub(crate) async fn warn_at_start(node: Arc<Node>) {
-    let federates = node.settings.has_s2s() && node.settings.s2s_push_only.is_empty();
-    while federates && !node.hub.service().site_only_rooms {
+    while federates(&node) && !node.hub.service().site_only_rooms {
         match count(&node).await {
             Some(0) => return,
             Some(rooms) => return warn!("{}", warning(rooms)),
@@ -29,7 +27,16 @@ pub(crate) async fn warn_at_start(node: Arc<Node>) {
     }
 }
 
-/// The warning for a change of [`SETTING`] to `value`.
+fn federates(node: &Node) -> bool {
+    node.settings.has_s2s() && node.settings.s2s_push_only.is_empty()
+}
+
+/// Whether this node lets users of other domains reach the rooms: by federation, a host or a component.
+pub(crate) fn admits_strangers(node: &Node) -> bool {
+    federates(node) || !node.settings.host.is_empty() || !node.settings.component_listen.is_empty()
+}
+
+/// The warning for a change of [`SITE_ONLY_ROOMS`] to `value`.
 pub(crate) async fn warning_for(node: &Node, value: &str) -> Option<String> {
     if value != "false" {
         return None;
@@ -41,7 +48,7 @@ fn warning(rooms: usize) -> String {
     let rooms = if rooms == 1 { "1 room".to_owned() } else { format!("{rooms} rooms") };
     format!(
         "federation opens {rooms}, with all that is archived there, to the users of other servers; \
-         `conclave settings set {SETTING} true` closes them"
+         `conclave settings set {SITE_ONLY_ROOMS} true` closes them"
     )
 }
 

@@ -165,6 +165,7 @@ pub fn terms(
         balancers,
         farewells: Farewells::new(node.metrics.clone()),
         unauthenticated_max: seconds(limits.unauthenticated_seconds_max),
+        token_connection_max: Some(seconds(limits.token_connection_seconds_max)).filter(|max| !max.is_zero()),
         blank_after: if is_web { WEB_BLANK_AFTER } else { BLANK_AFTER },
         pings: (limits.ping_after_seconds > 0).then(|| if is_web { pings.over_web() } else { pings }),
         rooms_max: limits.rooms_per_session_max,

@@ -44,7 +44,7 @@ use crate::refusal_log::Refused;
 use crate::router;
 use crate::slots::ConnectionSlot;
 use handshake::accept_tls;
-use refusals::{ping_unanswered, resumed_elsewhere, session_ended, stranger_ended};
+use refusals::{login_expired, ping_unanswered, resumed_elsewhere, session_ended, stranger_ended};
 use silence::{Measure, Silence};
 use stream_management::Managed;
 use transfer::{read, write_outgoing};
@@ -104,6 +104,7 @@ async fn served(tcp: TcpStream, client: &mut RemoteEnd, slot: Option<&mut Connec
         generation: 0,
         resets: 0,
         login_version: 0,
+        login_expires: None,
         checked: None,
         session: None,
         managed: None,
@@ -138,6 +139,8 @@ struct Connection {
     resets: u64,
     /// The account's `login_version` at the login.
     login_version: u64,
+    /// When the client must log in again, because its issuer of tokens may have revoked it.
+    login_expires: Option<Instant>,
     /// `None` again once the client has a session.
     checked: Option<Box<login::Checked>>,
     session: Option<OpenSession>,
@@ -190,6 +193,12 @@ impl Connection {
         let mut silence_timer = pin!(sleep_until(self.deadline));
         let mut unready = disconnection(self.terms.admission.clone());
         loop {
+            // No timer is needed: the blanks wake an idle connection.
+            if self.login_expires.is_some_and(|expiry| expiry <= Instant::now()) {
+                self.farewell = SessionEnd::Lost;
+                return if self.park() { Ok(Done::Closed) } else { self.end(login_expired()).await };
+            }
+
             match self.woken(silence_timer.as_mut(), &mut unready).await? {
                 Woken::Read(0) | Woken::Unready => {
                     self.farewell = SessionEnd::Lost;

@@ -316,6 +316,8 @@ features! {
     RoomTrimming = 22,
     /// Previews of a room's changes, and the audit rows of batches and of requests that changed nothing.
     Effects = 22,
+    /// An admin's new password that ends the sessions, and rooms that are site-only after an upgrade.
+    ClosedDefaults = 22,
 }
 
 impl Feature {

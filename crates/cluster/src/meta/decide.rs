@@ -41,9 +41,10 @@ impl Meta {
             MetaRequest::Remove { node } => self.topology.remove(*node)?,
             MetaRequest::CancelRemoval { node } => self.topology.cancel_removal(*node)?,
             MetaRequest::Made { shard, voters } => self.topology.made(*shard, voters),
-            MetaRequest::RaiseFeatureLevel { to, undo_hours } => {
+            MetaRequest::RaiseFeatureLevel { to, undo_hours, closes_rooms } => {
                 let raise = self.topology.raise_feature_level(*to)?;
-                raise.into_iter().chain(self.open_trash(*to, *undo_hours)).collect()
+                let closing = self.close_rooms(*to).filter(|_| *closes_rooms);
+                raise.into_iter().chain(self.open_trash(*to, *undo_hours)).chain(closing).collect()
             }
             MetaRequest::Set { key, value } => return self.set(key, value),
             MetaRequest::CompareAndSet { key, old, value } => return self.compare_and_set(key, old, value),

@@ -65,7 +65,7 @@ pub(crate) use part::MetaHead;
 pub use reconciliation::{NamesInShards, Reconciled};
 pub use request::{EndReason, MetaDone, MetaRefusal, MetaRequest, NewNode};
 pub use restore::{NewCluster, archived_in, as_recoverable, for_backup, is_account, is_room, last_change, node_in, with_archive};
-pub use service_settings::ServiceSettings;
+pub use service_settings::{SITE_ONLY_ROOMS, ServiceSettings};
 pub use stored::StoredMeta;
 pub use teams::{
     LostRoom, NameRecord, Renames, Team, TeamChange, TeamEdit, TeamId, TeamRefusal, TeamRequest, Teams, TrashedTeam,

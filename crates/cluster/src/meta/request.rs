@@ -221,6 +221,8 @@ pub enum MetaRequest {
         to: u32,
         /// The asking node's own `undo_hours`, for a cluster that has no trash yet.
         undo_hours: u32,
+        /// Whether no user of another server can be in a room, so that `site_only_rooms` would unseat nobody.
+        closes_rooms: bool,
     },
 }
 

@@ -13,6 +13,9 @@ use crate::planted::{self, Bug};
 /// The settings as strings, by key. Meta does not validate the values: the caller does, and so does each node that uses them.
 pub type ServiceSettings = BTreeMap<String, String>;
 
+/// The setting that closes the rooms to the users of other servers.
+pub const SITE_ONLY_ROOMS: &str = "site_only_rooms";
+
 /// The immutable settings. These domains are part of the JIDs of accounts and rooms, so they can never change.
 const LASTING: [&str; 2] = ["domain", "service_domain"];
 
@@ -49,6 +52,12 @@ impl Meta {
 
         let setting = ServiceSettings::from([(Limit::UndoHours.key().to_owned(), undo_hours.to_string())]);
         (is_brought && is_off && !planted::is(Bug::UpgradeWithoutTrash)).then_some(MetaChange::Service(setting))
+    }
+
+    /// Closes the rooms to other servers if the level `to` brings that default, so that a later federation opens nothing.
+    pub(super) fn close_rooms(&self, to: u32) -> Option<MetaChange> {
+        let is_brought = Feature::ClosedDefaults.exists_at(to) && !self.has(Feature::ClosedDefaults);
+        is_brought.then(|| MetaChange::Service([(SITE_ONLY_ROOMS.to_owned(), "true".to_owned())].into()))
     }
 
     /// A setting that has the new value already is no conflict, because the request may be a retry.

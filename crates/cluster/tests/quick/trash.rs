@@ -323,7 +323,8 @@ fn an_upgrade_opens_the_trash_once_and_keeps_a_chosen_period() {
         let level = Feature::KeepingDefaults.level();
         let hours = |hours: &str| MetaChange::Service([("undo_hours".to_owned(), hours.to_owned())].into());
         let upgrade = |meta: &mut Meta| {
-            let (changes, _) = meta.decide(&MetaRequest::RaiseFeatureLevel { to: level, undo_hours: 48 }).unwrap();
+            let (changes, _) =
+                meta.decide(&MetaRequest::RaiseFeatureLevel { to: level, undo_hours: 48, closes_rooms: false }).unwrap();
             changes.iter().for_each(|change| meta.apply(change));
             Limit::UndoHours.value_in(meta.service())
         };

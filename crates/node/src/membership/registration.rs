@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_cluster::Incarnation;
-use conclave_cluster::meta::{FEATURE_LEVEL, Meta, MetaDone, MetaRequest};
+use conclave_cluster::meta::{FEATURE_LEVEL, Meta, MetaDone, MetaRequest, SITE_ONLY_ROOMS};
 use conclave_raft::PeerState;
 use conclave_xmpp::Feature;
 use tracing::{info, warn};
@@ -72,9 +72,11 @@ pub(super) async fn register(inner: &Inner, waits: OnWait<'_>) -> Result<Incarna
 fn request(inner: &Inner) -> MetaRequest {
     let settings = &inner.settings;
 
-    // Meta copies the settings that it lacks. A cluster from before this one must go on as it did, whatever a new file says.
+    // Meta copies the settings that it lacks. A default must not unseat the strangers in the rooms of an older cluster.
     let mut service = settings.service.clone();
-    service.entry("site_only_rooms".to_owned()).and_modify(|value| *value = "false".to_owned());
+    if !settings.chooses_site_only_rooms {
+        service.entry(SITE_ONLY_ROOMS.to_owned()).and_modify(|value| *value = "false".to_owned());
+    }
 
     MetaRequest::Register {
         node: inner.node,

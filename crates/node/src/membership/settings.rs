@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use conclave_cluster::meta::{Location, ServiceSettings};
+use conclave_cluster::meta::{Location, SITE_ONLY_ROOMS, ServiceSettings};
 use conclave_config::{Addresses, Entering, Member, Settings, check_service_setting};
 
 use super::{ClusterError, identity};
@@ -40,6 +40,8 @@ pub struct ClusterSettings {
     /// This node's own values for the cluster-wide settings. A new cluster adopts them. An existing cluster ignores them, except
     /// that the XMPP domains must match the cluster's.
     pub service: ServiceSettings,
+    /// Whether the value of `site_only_rooms` is the operator's, and not the default.
+    pub chooses_site_only_rooms: bool,
     pub timing: ClusterTiming,
     /// Whether the replicas have archives and files. The node then gives up no copy until it has its `ReplicaGuard`.
     pub awaits_guard: bool,
@@ -113,6 +115,7 @@ impl ClusterSettings {
             location: Location { zone: settings.zone.clone(), machine: settings.machine.clone() },
             log_entries_kept: settings.given.contains("log_entries_kept").then_some(settings.limits.log_entries_kept),
             service: settings.of_the_service(),
+            chooses_site_only_rooms: settings.given.contains(SITE_ONLY_ROOMS),
             timing: ClusterTiming { silent_max: Duration::from_millis(settings.node_silent_ms), ..ClusterTiming::default() },
             awaits_guard: true,
         }

@@ -1,6 +1,5 @@
 //! Addresses as administrators type them.
 
-use conclave_muc::service_request::suits_a_domain;
 use conclave_xmpp::{BareJid, Jid};
 
 use super::AdminError;
@@ -52,19 +51,18 @@ impl Domains {
         Ok(jid)
     }
 
-    /// Parses the account or domain that gets `affiliation`. A name with a dot is a domain, if a domain can have that
-    /// affiliation. It is refused as ambiguous if such an account `exists`.
-    pub fn affiliate(&self, text: &str, affiliation: &str, exists: impl Fn(&BareJid) -> bool) -> Result<BareJid, AdminError> {
-        let may_be_domain = text.contains('.') && suits_a_domain(affiliation);
-        let Some(domain) = self.domain(text).ok().filter(|_| may_be_domain) else { return self.person(text) };
-
-        match self.person(text) {
-            Ok(account) if account != domain && exists(&account) => Err(AdminError::invalid(format!(
-                "{text:?} names both an account and a domain; write {account} for the account, or set the domain's affiliation \
-                 with the option `domain`"
-            ))),
-            _ => Ok(domain),
+    /// Parses the account that gets an affiliation, or a domain of this server. A name with a dot could be another domain, so it
+    /// must be an account that `exists`.
+    pub fn affiliate(&self, text: &str, exists: impl Fn(&BareJid) -> bool) -> Result<BareJid, AdminError> {
+        let jid = self.person(text)?;
+        let is_ambiguous = text.contains('.') && !text.contains('@') && jid.local().is_some() && !exists(&jid);
+        if is_ambiguous {
+            return Err(AdminError::invalid(format!(
+                "{text:?} is no account here, and could be a domain. Write {jid} for the account. For all users of the domain, use \
+                 `conclave room affiliate --domain`, or the field `domain`"
+            )));
         }
+        Ok(jid)
     }
 
     /// Parses `full`. An error quotes `text`, which the operator has typed.
@@ -124,20 +122,18 @@ mod tests {
     }
 
     #[test]
-    fn a_name_with_a_dot_is_a_domain_only_if_no_account_can_be_meant() {
-        for (text, affiliation, expected) in [
-            ("example.org", "outcast", Some("example.org")),
-            ("localhost", "member", Some("localhost")),
-            ("romeo", "outcast", Some("romeo@localhost")),
-            ("ann.page", "admin", Some("ann.page@localhost")),
-            ("john.falstaff", "owner", Some("john.falstaff@localhost")),
-            ("john.falstaff@localhost", "outcast", Some("john.falstaff@localhost")),
-            ("John.Falstaff", "outcast", None),
-            ("john.falstaff", "member", None),
-            ("john.falstaff", "none", None),
+    fn a_name_with_a_dot_is_an_existing_account_or_is_refused() {
+        for (text, expected) in [
+            ("example.org", None),
+            ("ann.page", None),
+            ("localhost", Some("localhost")),
+            ("rooms.localhost", Some("rooms.localhost")),
+            ("romeo", Some("romeo@localhost")),
+            ("ann.page@localhost", Some("ann.page@localhost")),
+            ("John.Falstaff", Some("john.falstaff@localhost")),
         ] {
-            let read = domains().affiliate(text, affiliation, |account| account.as_str() == "john.falstaff@localhost").ok();
-            assert_eq!(read.as_ref().map(|jid| jid.as_str()), expected, "{text} as {affiliation}");
+            let read = domains().affiliate(text, |account| account.as_str() == "john.falstaff@localhost").ok();
+            assert_eq!(read.as_ref().map(|jid| jid.as_str()), expected, "{text}");
         }
     }
 

@@ -41,11 +41,14 @@ pub trait Membership: Send + Sync {
 }
 
 /// The cluster's feature level before and after an upgrade.
-#[derive(Clone, Copy, Serialize, Deserialize, PartialEq, Eq, Debug)]
+#[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
 pub struct Upgraded {
     pub from: u32,
     /// The feature level after the upgrade. It equals `from` if no node supports a higher level.
     pub to: u32,
+    /// What else has changed with the level, or needs the operator's attention.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
 }
 
 /// A cluster at one moment, as one node knows it.
@@ -237,6 +240,10 @@ pub struct NodeFigures {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schemars(skip)]
     pub is_adopting: bool,
+    /// Whether the node has neither federation, nor a host, nor components.
+    #[serde(default, skip_serializing)]
+    #[schemars(skip)]
+    pub has_only_own_users: bool,
     /// `None` unless the node is the gateway.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(skip)]

@@ -17,6 +17,7 @@ use super::PAUSE_MAX;
 use super::cluster::{ClusterStatus, GroupLine, Membership, MoveLine, NodeFigures, NodeLine, NodeStands, Upgraded};
 use super::events::{self, NodeEvent};
 use super::node_states::{self, Gathered, handovers, witness};
+use super::upgrade;
 
 /// How often the cluster status is polled while a Raft group has no confirmed leader.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
@@ -44,13 +45,7 @@ impl Membership for Node {
     }
 
     async fn upgrade(&self) -> Result<Upgraded, String> {
-        let (from, to) = {
-            let meta = self.cluster.meta();
-            let meta = meta.borrow();
-            (meta.topology().feature_level(), meta.topology().feature_level_to_ask_for())
-        };
-        ask(self, MetaRequest::RaiseFeatureLevel { to, undo_hours: self.settings.limits.undo_hours }).await?;
-        Ok(Upgraded { from, to })
+        upgrade::raise_level(self).await
     }
 }
 

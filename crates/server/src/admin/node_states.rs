@@ -27,6 +27,7 @@ use tonic::{Code, Request, Response, Status};
 use super::cluster::{Behind, GroupLine, NodeFigures, ScoreFigures};
 use super::cluster_of_node::own_view;
 use super::operations::undrain;
+use crate::open_rooms;
 
 pub use super::cluster_of_node::overview;
 
@@ -215,6 +216,7 @@ impl NodeFigures {
             installed: installed::instead_of_this_program().await,
             alarms: node.metrics.alarms.raised(),
             is_adopting: !node.shutdown.is_cancelled() && node.hub.peers.standby.is_adopting(),
+            has_only_own_users: !open_rooms::admits_strangers(node),
             gateway: node.hub.gateway.status.locked().clone(),
             score: ScoreFigures::of(&node.cluster.score_verdict()),
         }
@@ -243,6 +245,7 @@ impl From<NodeFigures> for wire::Figures {
             installed: figures.installed,
             alarms: figures.alarms.into_iter().collect(),
             is_adopting: figures.is_adopting,
+            has_only_own_users: figures.has_only_own_users,
             gateway: figures.gateway.map(|GatewayStatus { is_taking_over, warnings }| wire::Gateway { is_taking_over, warnings }),
             score: figures.score.map(|ScoreFigures { value, bad_links, held_down, are_all_links_late }| wire::Score {
                 value,
@@ -276,6 +279,7 @@ impl From<wire::Figures> for NodeFigures {
             installed: figures.installed,
             alarms: figures.alarms.into_iter().collect(),
             is_adopting: figures.is_adopting,
+            has_only_own_users: figures.has_only_own_users,
             gateway: figures.gateway.map(|wire::Gateway { is_taking_over, warnings }| GatewayStatus { is_taking_over, warnings }),
             score: figures.score.map(|wire::Score { value, bad_links, held_down, are_all_links_late }| ScoreFigures {
                 value,

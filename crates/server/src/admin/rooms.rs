@@ -21,6 +21,8 @@ pub trait Rooms: Send + Sync {
     fn domains(&self) -> Domains;
     /// Whether the account exists here, or belongs to another server.
     fn may_exist(&self, account: &BareJid) -> bool;
+    /// Whether this server itself keeps the account.
+    fn has_account(&self, account: &BareJid) -> bool;
     /// The names of the groups that have the room.
     fn groups_of(&self, room: &BareJid) -> Vec<String>;
     /// One page of the rooms, and whether more follow.

@@ -28,6 +28,10 @@ impl Rooms for Node {
         self.accounts.exists(account) || self.hub.service().domains.is_remote(account)
     }
 
+    fn has_account(&self, account: &BareJid) -> bool {
+        self.accounts.exists(account)
+    }
+
     fn groups_of(&self, room: &BareJid) -> Vec<String> {
         self.cluster.meta().borrow().teams().of_room(room).map(|team| team.name.clone()).collect()
     }

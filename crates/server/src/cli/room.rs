@@ -104,7 +104,7 @@ const DESTROY_HELP: &str = "A destroyed persistent room leaves a tombstone for 3
 and the alternate room. During that time only service admins can recreate the room, with `conclave room create` or by \
 joining it.";
 
-const SET_HELP: &str = "Repeat an option to give it several values, and use OPTION= to clear it. Other options keep \
+const SET_HELP: &str = "Repeat an option to give it several values, and use OPTION= to clear a text or a list. Other options keep \
 their values.";
 
 fn pair(text: &str) -> Result<(String, String), String> {

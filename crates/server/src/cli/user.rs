@@ -43,8 +43,8 @@ pub enum UserCommand {
     Add(WithPassword),
     /// Create the accounts of a CSV file. Existing accounts stay as they are. Exits with 1 if a row is refused
     Import(UserImport),
-    /// Change the password of an account
-    Passwd(WithPassword),
+    /// Change the password of an account, and end its sessions
+    Passwd(NewPassword),
     /// Make an account a console admin, and create it if needed. Prints a link for its new password; without `web_url`, asks for one
     Admin(admins::UserAdmin),
     /// Delete an account and close its sessions. It waits in the trash
@@ -104,6 +104,15 @@ pub struct WithPassword {
     pub password_file: Option<PathBuf>,
 }
 
+#[derive(Args, Debug)]
+pub struct NewPassword {
+    #[command(flatten)]
+    pub account: WithPassword,
+    /// Leave the sessions of the old password open
+    #[arg(long)]
+    pub keep_sessions: bool,
+}
+
 pub fn run(NodeArgs { command, node }: &NodeArgs<UserCommand>, out: &mut impl Write) -> Result<(), CliError> {
     // Resolve the data directory now, so that later connections need not read the settings file again.
     let node = &WhichNode { dir: Some(node.directory()?), config: None };
@@ -115,7 +124,10 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<UserCommand>, out: &mut impl Wr
             Some(undone) => undone,
             None => with_notes(obtain(node, &UserAdd(account.read(Typed::Twice)?))?, "added"),
         },
-        UserCommand::Passwd(account) => change(&UserPasswd(account.read(Typed::Twice)?), "has a new password", node)?,
+        UserCommand::Passwd(NewPassword { account, keep_sessions }) => {
+            let UserPassword { name, password } = account.read(Typed::Twice)?;
+            change(&UserPasswd { name, password, keep_sessions: *keep_sessions }, "has a new password", node)?
+        }
         UserCommand::Admin(asked) => admins::run(asked, node)?,
         UserCommand::Del(request) => with_notes(obtain(node, request)?, "deleted"),
         UserCommand::Suspend(request) => change(&UserSuspend(request.clone()), "suspended", node)?,

@@ -18,7 +18,11 @@ pub fn start_for(domains: &[&str], settings: &[(&str, &str)]) -> (DevServer, Soc
     let file = dir.path().join("components");
     let lines: String = domains.iter().map(|domain| format!("{domain} {SECRET}\n")).collect();
     std::fs::write(&file, lines).unwrap();
-    let own = [("CONCLAVE_COMPONENT_LISTEN", "127.0.0.1:0"), ("CONCLAVE_COMPONENTS_FILE", file.to_str().unwrap())];
+    let own = [
+        ("CONCLAVE_SITE_ONLY_ROOMS", "false"),
+        ("CONCLAVE_COMPONENT_LISTEN", "127.0.0.1:0"),
+        ("CONCLAVE_COMPONENTS_FILE", file.to_str().unwrap()),
+    ];
     let server = DevServer::start_in(dir, 1, &[&own, settings].concat());
     within(STEP_LIMIT, "a gateway", || {
         (server.dev.status(1)?["nodes"][0]["figures"]["gateway"]["is_taking_over"] == false).then_some(())

@@ -7,8 +7,8 @@ use std::sync::LazyLock;
 use std::thread::available_parallelism;
 use std::time::Duration;
 
-use conclave_accounts::Account;
 use conclave_accounts::fast::Evidence;
+use conclave_accounts::{Account, Source};
 use conclave_node::accounts::outside_logins::{LoginError, Proof, Verified};
 use conclave_xmpp::sasl::{Attempt, Claim, Denial, TokenProof};
 use conclave_xmpp::stream::{Accepted, Action, Enrolment, Offer, TokenWish};
@@ -166,6 +166,10 @@ impl Connection {
         self.generation = account.as_ref().map_or(0, |account| account.generation);
         self.resets = account.as_ref().map_or(0, |account| account.resets);
         self.login_version = account.as_ref().map_or(0, |account| account.login_version);
+
+        let is_by_token = account.as_ref().is_some_and(|account| matches!(account.source, Source::Token(_)));
+        self.login_expires = self.terms.token_connection_max.filter(|_| is_by_token).map(|max| Instant::now() + max);
+
         let until = valid_for.and_then(|valid_for| Instant::now().checked_add(valid_for));
         self.checked = account.map(|account| Box::new(Checked { account, until }));
     }

@@ -57,6 +57,10 @@ pub(super) fn resumed_elsewhere() -> StreamError {
     stream_error(StreamCondition::Conflict, "another connection has asked to resume this session")
 }
 
+pub(super) fn login_expired() -> StreamError {
+    stream_error(StreamCondition::ConnectionTimeout, "the login has expired (`token_connection_seconds_max`); log in again")
+}
+
 /// The error for a client that has not answered a ping (RFC 6120 §4.9.3.4).
 pub(super) fn ping_unanswered() -> StreamError {
     stream_error(StreamCondition::ConnectionTimeout, "the ping timed out (`ping_answer_seconds_max`); reconnect")

@@ -48,6 +48,8 @@ pub struct Terms {
     pub farewells: Farewells,
     /// How long a client may take to log in and bind a resource. Sending data does not extend the time.
     pub unauthenticated_max: Duration,
+    /// How long a connection lasts if its account logs in by tokens. `None`: without a limit.
+    pub token_connection_max: Option<Duration>,
     /// How long a session may be silent until the server sends it a whitespace keepalive.
     pub blank_after: Duration,
     /// The timeouts for pinging a silent client; `None` if pings are disabled.

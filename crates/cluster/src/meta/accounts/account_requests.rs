@@ -14,6 +14,7 @@ impl Meta {
             AccountRequest::Add(..) | AccountRequest::SetPassword(..) | AccountRequest::Delete(_) => Ok(()),
             AccountRequest::Admit(..) | AccountRequest::SetSource(..) => self.check_level(Feature::OutsideLogins),
             AccountRequest::SetSuspended(..) => self.check_level(Feature::Suspensions),
+            AccountRequest::ResetPassword(..) => self.check_level(Feature::ClosedDefaults),
             AccountRequest::Import(..) => self.check_level(Feature::Imports),
         }
     }

@@ -15,7 +15,7 @@ fn named(cluster: &str, numbers: &[u32]) -> MetaRequest {
 }
 
 fn raise(to: u32) -> MetaRequest {
-    MetaRequest::RaiseFeatureLevel { to, undo_hours: 72 }
+    MetaRequest::RaiseFeatureLevel { to, undo_hours: 72, closes_rooms: false }
 }
 
 /// A cluster of this many nodes, after these requests.

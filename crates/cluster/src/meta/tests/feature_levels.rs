@@ -5,7 +5,7 @@ use crate::wire;
 
 fn raise(meta: &mut Meta) -> Result<MetaDone, MetaRefusal> {
     let to = meta.topology().feature_level_to_ask_for();
-    ask(meta, MetaRequest::RaiseFeatureLevel { to, undo_hours: 72 })
+    ask(meta, MetaRequest::RaiseFeatureLevel { to, undo_hours: 72, closes_rooms: false })
 }
 
 /// A cluster created by a version of the first feature level.

@@ -208,7 +208,7 @@ fn a_higher_feature_level_moves_no_replica() {
     site.restart_in("aabbc");
     assert_eq!((site.meta.topology().meta_voters().len(), &site.meta.topology().nodes()[&1].location.zone), (3, &None));
 
-    site.ask(MetaRequest::RaiseFeatureLevel { to: FEATURE_LEVEL, undo_hours: 72 });
+    site.ask(MetaRequest::RaiseFeatureLevel { to: FEATURE_LEVEL, undo_hours: 72, closes_rooms: false });
     assert_eq!((site.meta.topology().meta_voters().len(), site.meta.topology().shards_to_move().len()), (5, 0));
 
     let location = Location { zone: Some("a".to_owned()), machine: Some("m".to_owned()) };

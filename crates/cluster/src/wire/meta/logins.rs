@@ -23,6 +23,7 @@ pub(super) fn encode_account(request: &AccountRequest) -> proto::request::Reques
             let put = accounts::encode_change(&AccountChange::Put(jid.clone(), account.clone()));
             return To::ImportAccount(proto::ImportAccount { put, replaces: *replaces });
         }
+        AccountRequest::ResetPassword(jid, keys) => return To::ResetPassword(encode_put(jid, keys, &Source::Password)),
         AccountRequest::Admit(jid, credentials, source) => return To::Admit(encode_put(jid, credentials, source)),
         AccountRequest::SetSource(jid, credentials, source) => return To::SetSource(encode_put(jid, credentials, source)),
     };

@@ -98,15 +98,19 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
         MetaRequest::Set { key, value } => To::Set(proto::ServiceSetting { key: key.clone(), value: value.clone() }),
     };
 
-    let undo_hours = if let MetaRequest::RaiseFeatureLevel { undo_hours, .. } = request { *undo_hours } else { 0 };
-    proto::Request { request: Some(encoded), undo_hours }.encode_to_vec()
+    let mut encoded = proto::Request { request: Some(encoded), ..proto::Request::default() };
+    if let MetaRequest::RaiseFeatureLevel { undo_hours, closes_rooms, .. } = request {
+        encoded.undo_hours = *undo_hours;
+        encoded.closes_rooms = *closes_rooms;
+    }
+    encoded.encode_to_vec()
 }
 
 /// Decodes a request that a node sent to the leader of meta.
 pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
     use proto::request::Request as From;
     let request = proto::Request::decode(bytes).map_err(Undecodable::garbled)?;
-    let undo_hours = request.undo_hours;
+    let proto::Request { undo_hours, closes_rooms, .. } = request;
     Ok(match request.request.ok_or_else(|| Undecodable::lacks("a request type"))? {
         From::Begin(begin) => {
             let (cluster, shards, wait_for, authority) =
@@ -190,6 +194,9 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
         From::Suspend(jid) => MetaRequest::Account(AccountRequest::SetSuspended(BareJid::from_stored(&jid), true)),
         From::Unsuspend(jid) => MetaRequest::Account(AccountRequest::SetSuspended(BareJid::from_stored(&jid), false)),
         From::ImportAccount(request) => MetaRequest::Account(logins::decode_import(&request)?),
+        From::ResetPassword(put) => {
+            MetaRequest::Account(logins::decode_put(&put, |jid, keys, _| AccountRequest::ResetPassword(jid, keys))?)
+        }
         From::Admit(put) => MetaRequest::Account(logins::decode_put(&put, AccountRequest::Admit)?),
         From::SetSource(put) => MetaRequest::Account(logins::decode_put(&put, AccountRequest::SetSource)?),
         From::AddInvitation(invitation) => {
@@ -205,7 +212,7 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
             let (account, cleared) = decode_deletion(cleared)?;
             MetaRequest::Cleared { account, cleared }
         }
-        From::RaiseFeatureLevel(to) => MetaRequest::RaiseFeatureLevel { to, undo_hours },
+        From::RaiseFeatureLevel(to) => MetaRequest::RaiseFeatureLevel { to, undo_hours, closes_rooms },
         From::CompareAndSet(proto::CompareAndSet { key, old, value }) => MetaRequest::CompareAndSet { key, old, value },
         From::Set(setting) => MetaRequest::Set { key: setting.key, value: setting.value },
     })

@@ -101,6 +101,7 @@ pub fn settings_of(dir: PathBuf) -> ClusterSettings {
             raft,
             ..ClusterTiming::default()
         },
+        chooses_site_only_rooms: false,
         awaits_guard: false,
     }
 }

@@ -10,6 +10,7 @@ use conclave_cluster::delivery::request::Search;
 use conclave_cluster::meta::{Actor, ApiRight, FullName};
 use conclave_node::Node;
 use conclave_node::accounts::AccountError;
+use conclave_node::sessions::registration::lock_out_devices;
 use conclave_xmpp::BareJid;
 use conclave_xmpp::archive::searchable;
 use schemars::JsonSchema;
@@ -53,16 +54,36 @@ pub struct UserPassword {
 pub struct UserAdd(pub UserPassword);
 
 #[derive(Serialize, Deserialize, JsonSchema)]
-pub struct UserPasswd(pub UserPassword);
+#[serde(deny_unknown_fields)]
+pub struct UserPasswd {
+    /// `romeo` or `romeo@example.org`.
+    #[schemars(with = "AccountName")]
+    pub name: String,
+    /// In plain text. The node stores only the keys derived from it.
+    #[schemars(with = "Password")]
+    pub password: String,
+    /// Leave the sessions of the old password open. By default they end, and so do their upload slots and room tokens
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(extend("example" = false, "x-logged" = true))]
+    pub keep_sessions: bool,
+}
 
 impl Operation for UserPasswd {
     fn audit(&self) -> Audit {
-        Audit::Always(format!("set the password of the account {:?}", self.0.name))
+        let sessions = if self.keep_sessions { ", and keep its sessions" } else { "" };
+        Audit::Always(format!("set the password of the account {:?}{sessions}", self.name))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
-        let account = context.node().accounts.set_password(&self.0.name, &self.0.password, context.actor).await?;
-        context.node().hub.tell_push(&account, PushRequest::Revoke(account.clone(), None)).await;
+        let Node { accounts, hub, .. } = context.node();
+        if self.keep_sessions {
+            let account = accounts.set_password(&self.name, &self.password, context.actor).await?;
+            hub.tell_push(&account, PushRequest::Revoke(account.clone(), None)).await;
+            return Ok(Done::of(&account, Effect::default()));
+        }
+
+        let account = accounts.reset_password(&self.name, &self.password, context.actor).await?;
+        lock_out_devices(hub, &account, None).await;
         Ok(Done::of(&account, Effect::default()))
     }
 }
@@ -265,7 +286,7 @@ pub(crate) fn calls() -> Vec<Call> {
             .named("add_account", "user add", "Create an account, and erase a deleted one of that name")
             .creates(json!({"account": "romeo@example.org"}), |created| &created.account),
         Call::of::<UserPasswd>(Verb::Put, "/accounts/{account}/password", ApiRight::Accounts)
-            .named("set_password", "user passwd", "Change the password of an account; its sessions stay open")
+            .named("set_password", "user passwd", "Change the password of an account, and end its sessions")
             .gives_nothing(),
         Call::of::<UserDel>(Verb::Delete, "/accounts/{account}", ApiRight::Accounts)
             .named("delete_account", "user del", "Delete an account, which waits in the trash, and close its sessions")

@@ -51,7 +51,7 @@ pub struct RoomAffiliate {
     /// garden or garden@conference.example.org
     #[schemars(with = "RoomName")]
     pub room: String,
-    /// romeo, romeo@example.org, or a whole domain
+    /// romeo or romeo@example.org; with `domain`, a whole domain
     #[schemars(with = "Address", extend("example" = "juliet@example.org"))]
     pub jid: String,
     /// owner, admin, member, outcast (a ban), or none
@@ -72,7 +72,7 @@ pub struct RoomAffiliate {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<ReservedNick>")]
     pub nick: Option<String>,
-    /// The JID is a domain, even if an account has the same name
+    /// The JID is a domain, and all its users get the affiliation
     #[arg(long)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schemars(extend("example" = false))]
@@ -100,7 +100,7 @@ impl Operation for RoomAffiliate {
         } else if reserves_nick {
             rooms.domains().person(&jid)?
         } else {
-            rooms.domains().affiliate(&jid, &affiliation, |account| rooms.may_exist(account))?
+            rooms.domains().affiliate(&jid, |account| rooms.has_account(account))?
         };
         if reserves_nick && (jid.local().is_none() || excludes_a_nick(&affiliation)) {
             return Err(AdminError::invalid("only an account that is a member, admin or owner can have a reserved nick"));

@@ -9,7 +9,7 @@ use conclave_cluster::delivery::request::Search;
 use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_cluster::meta::ApiRight;
 use conclave_muc::change::Destruction;
-use conclave_muc::config::short_name;
+use conclave_muc::config::{check_not_empty, short_name};
 use conclave_muc::sentences;
 use conclave_muc::service_request::{Preview, ServiceRequest, ShownOption};
 use conclave_xmpp::BareJid;
@@ -157,13 +157,15 @@ impl Operation for RoomCreate {
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
+        check_not_empty(&self.options).map_err(AdminError::invalid)?;
+
         let rooms = context.rooms();
         let domains = rooms.domains();
         // The last affiliation for a JID wins. `owner` comes last, so that no entry of `affiliations` overrides it.
         let all = self.affiliations.into_iter().chain(self.owner.map(|owner| (owner, "owner".to_owned())));
-        let exists = |account: &BareJid| rooms.may_exist(account);
+        let exists = |account: &BareJid| rooms.has_account(account);
         let affiliations: Vec<_> =
-            all.map(|(jid, given)| Ok((domains.affiliate(&jid, &given, exists)?, given))).collect::<Result<_, AdminError>>()?;
+            all.map(|(jid, given)| Ok((domains.affiliate(&jid, exists)?, given))).collect::<Result<_, AdminError>>()?;
         let notes = Vec::from_iter(affiliations.iter().filter_map(|(jid, _)| rooms.note_on(jid)).take(LIST_MAX));
 
         let mut created = rooms.change(&self.room, ServiceRequest::Create { options: self.options, affiliations }).await?;
@@ -195,6 +197,8 @@ impl Operation for RoomSet {
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
+        check_not_empty(&self.options).map_err(AdminError::invalid)?;
+
         let has_row = self.audit().for_actor(context.actor).is_some();
         let request = ServiceRequest::Configure(self.options);
         if !has_row {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use conclave_cluster::erasure::Limit;
-use conclave_cluster::meta::{MetaDone, MetaRequest, REPLICAS_MAX, SHARD_REPLICAS};
+use conclave_cluster::meta::{MetaDone, MetaRequest, REPLICAS_MAX, SHARD_REPLICAS, SITE_ONLY_ROOMS};
 use conclave_config::{MORE_SERVICE_DOMAINS, check_in_cluster, check_service_setting, service_keys};
 use conclave_muc::BackendSettings;
 use conclave_node::Node;
@@ -158,7 +158,7 @@ fn undo_advice(node: &Node, limit: Limit) -> Option<String> {
 }
 
 async fn warning(node: &Node, key: &str, value: &str) -> Option<String> {
-    if key == open_rooms::SETTING {
+    if key == SITE_ONLY_ROOMS {
         return open_rooms::warning_for(node, value).await;
     }
     if key == upload_host::SETTING {

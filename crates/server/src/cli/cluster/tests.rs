@@ -52,9 +52,9 @@ impl Membership for Asked {
         let mut asked = self.0.lock().unwrap();
         asked.push("upgrade".to_owned());
         match asked.iter().filter(|what| *what == "upgrade").count() {
-            1 => Ok(Upgraded { from: 1, to: 1 }),
+            1 => Ok(Upgraded { from: 1, to: 1, notes: Vec::new() }),
             2 => Err("node 3 does not speak feature level 2".to_owned()),
-            _ => Ok(Upgraded { from: 1, to: 2 }),
+            _ => Ok(Upgraded { from: 1, to: 2, notes: Vec::new() }),
         }
     }
 }

@@ -12,18 +12,19 @@ use crate::admin::cluster::Upgraded;
 use crate::admin::operations::cluster::Upgrade;
 use crate::admin::operations::rooms::RoomList;
 use crate::args::WhichNode;
-use crate::cli::listing;
 use crate::cli::room::ROOM_LIMITS;
 use crate::cli::setup::{self, Retention};
+use crate::cli::{effect, listing};
 use crate::complaint::complain;
 use crate::terminal;
 
 pub(super) fn run(node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
-    let Upgraded { from, to } = obtain(node, &Upgrade {})?;
+    let Upgraded { from, to, notes } = obtain(node, &Upgrade {})?;
     if from == to {
         return say(out, &format!("the feature level is already {to}, and no node supports a higher one"));
     }
     say(out, &format!("the feature level is {to} now; it was {from}"))?;
+    effect::print_notes(&notes);
 
     // The level has risen, so a failure of the report must not fail the command.
     let is_reported = Feature::KeepingDefaults.exists_at(to) && !Feature::KeepingDefaults.exists_at(from);

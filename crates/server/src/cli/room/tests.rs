@@ -69,6 +69,10 @@ impl Rooms for House {
         account.local() == Some("ann")
     }
 
+    fn has_account(&self, account: &BareJid) -> bool {
+        self.may_exist(account)
+    }
+
     fn groups_of(&self, _: &BareJid) -> Vec<String> {
         Vec::new()
     }
@@ -133,7 +137,7 @@ fn rooms_are_listed_and_shown() {
         "destroy garden@localhost --dir DIR",
         "create r0001 roomname=a=b presencebroadcast=visitor presencebroadcast=none --owner Ann --affiliate b=x@h=admin --dir DIR",
         "set r0001 roomname= --dir DIR",
-        "affiliate r0001 example.org outcast --reason spam --dir DIR",
+        "affiliate r0001 example.org outcast --domain --reason spam --dir DIR",
         "affiliate r0001 ann outcast --for 2h --dir DIR",
         "role r0001 Ann visitor --for 7d --dir DIR",
         "audit r0001 --dir DIR",
@@ -193,7 +197,7 @@ fn rooms_are_listed_and_shown() {
         not done: r0001@conference.localhost is asked to Create { options: {"presencebroadcast": ["visitor", "none"], "roomname": ["a=b"]}, affiliations: [(b=x@h, "admin"), (ann@localhost, "owner")] }
         - set r0001 roomname= --dir DIR
         not done: r0001@conference.localhost is asked to Configure({"roomname": [""]})
-        - affiliate r0001 example.org outcast --reason spam --dir DIR
+        - affiliate r0001 example.org outcast --domain --reason spam --dir DIR
         not done: r0001@conference.localhost is asked to Affiliate { jid: example.org, affiliation: "outcast", reason: Some("spam"), seconds: None, nick: None }
         - affiliate r0001 ann outcast --for 2h --dir DIR
         not done: r0001@conference.localhost is asked to Affiliate { jid: ann@localhost, affiliation: "outcast", reason: None, seconds: Some(7200), nick: None }

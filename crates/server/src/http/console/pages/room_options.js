@@ -104,6 +104,7 @@ function edit(room, topic, options, old) {
         if (values.join() !== old[option.name].join()) changes[option.name] = values;
       }
       if (!Object.keys(changes).length) return;
+      if (changes.roomsecret?.[0] === "") changes.passwordprotectedroom = ["0"];
 
       await confirmLosses(old, changes);
       await call("PATCH", path`/rooms/${room}`, { options: changes });

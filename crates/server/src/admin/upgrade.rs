@@ -1,0 +1,49 @@
+//! Raises the feature level, with the defaults that come with it.
+
+use conclave_cluster::meta::{Meta, MetaRequest, SITE_ONLY_ROOMS};
+use conclave_node::Node;
+use conclave_xmpp::Feature;
+
+use super::cluster::Upgraded;
+use super::cluster_of_node::{ask, own_view};
+
+pub(super) async fn raise_level(node: &Node) -> Result<Upgraded, String> {
+    let before = node.cluster.meta().borrow().clone();
+    let from = before.topology().feature_level();
+    let to = before.topology().feature_level_to_ask_for();
+
+    let brings_defaults = Feature::ClosedDefaults.exists_at(to) && !before.has(Feature::ClosedDefaults);
+    let may_close = brings_defaults && !has_closed_rooms(&before);
+    let closes_rooms = may_close && may_close_rooms(node).await;
+    ask(node, MetaRequest::RaiseFeatureLevel { to, undo_hours: node.settings.limits.undo_hours, closes_rooms }).await?;
+
+    let notes = Vec::from_iter(may_close.then(|| note_on_rooms(closes_rooms)));
+    Ok(Upgraded { from, to, notes })
+}
+
+fn has_closed_rooms(meta: &Meta) -> bool {
+    meta.service().get(SITE_ONLY_ROOMS).is_some_and(|value| value == "true")
+}
+
+/// Nobody who is in a room must go out. A node that does not answer may have such users.
+async fn may_close_rooms(node: &Node) -> bool {
+    if !node.settings.site_only_rooms {
+        return false;
+    }
+
+    let status = own_view(node).await;
+    let mut members = status.nodes.iter().filter(|line| line.is_member());
+    members.all(|line| line.figures.as_ref().is_some_and(|figures| figures.has_only_own_users))
+}
+
+fn note_on_rooms(are_closed: bool) -> String {
+    if are_closed {
+        return format!(
+            "`{SITE_ONLY_ROOMS}` is on now: if the site federates later, users of other servers enter only as members"
+        );
+    }
+    format!(
+        "`{SITE_ONLY_ROOMS}` stays off, because a node has federation, a host or components, does not answer, or asks for that. \
+         Users of other servers can enter and read open rooms; `conclave settings set {SITE_ONLY_ROOMS} true` closes them"
+    )
+}
