@@ -17,6 +17,7 @@ Settings = dict[str, object]
 
 # The domain of a cluster that has accounts.
 DOMAIN = "conclave.example"
+OPEN_ROOMS: Settings = {"site_only_rooms": False}
 OWN_ACCOUNTS: Settings = {"domain": DOMAIN, "certificate": "conclave.pem", "key": "conclave.key"}
 
 HTTP_PORT = 9222
@@ -42,7 +43,7 @@ class Cluster:
         self.processes: dict[int, subprocess.Popen[bytes]] = {}
         # The node that takes the test's own requests. A fault must spare it.
         self.bystander = NODES[0]
-        shared = LIMITS | {"initial_nodes": len(NODES), "http": [f"0.0.0.0:{HTTP_PORT}"]} | settings
+        shared = LIMITS | OPEN_ROOMS | {"initial_nodes": len(NODES), "http": [f"0.0.0.0:{HTTP_PORT}"]} | settings
         write("secret", SECRET)
         for node in NODES:
             own = shared | {"dir": f"data/{self.name(node)}"}

@@ -134,6 +134,11 @@ pub const PLANTED: &[Planted] = &[
         ],
     },
     Planted {
+        name: "deleted-account-returns",
+        what: "A login creates a deleted account again.",
+        proofs: &[Proof::Test { promise: "I39", command: "--test slow people::deleted_account_returns" }],
+    },
+    Planted {
         name: "detach-endless",
         what: "The grace period of a detached session never ends.",
         proofs: &[
@@ -146,6 +151,11 @@ pub const PLANTED: &[Planted] = &[
         name: "direct-retraction-unwiped",
         what: "A retracted direct message stays in both archives, and is still delivered.",
         proofs: &[Proof::Test { promise: "I34", command: "--test quick a_retraction_wipes_both_archives" }],
+    },
+    Planted {
+        name: "disabled-entry-stays",
+        what: "A disabled entry counts like any other.",
+        proofs: &[Proof::Test { promise: "I39", command: "--test slow people::disabled_entry_stays" }],
     },
     Planted {
         name: "duplicate-check-off",
@@ -206,6 +216,11 @@ pub const PLANTED: &[Planted] = &[
         name: "file-uncopied",
         what: "An uploaded file stays only on the node that took it.",
         proofs: &[Proof::Test { promise: "I30", command: "--test slow a_file_survives_its_node_only" }],
+    },
+    Planted {
+        name: "first-server-decides",
+        what: "A round believes the first server, even if that is empty.",
+        proofs: &[Proof::Test { promise: "I39", command: "--test slow people::first_server_decides" }],
     },
     Planted {
         name: "floor-ahead",
@@ -304,6 +319,16 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[simulated("a_crowd_talks_while_the_home_changes_and_streams_break", 1, "I2")],
     },
     Planted {
+        name: "import-lifts-ban",
+        what: "A repeated import lifts a ban.",
+        proofs: &[Proof::Test { promise: "I39", command: "--test slow people::import_lifts_ban" }],
+    },
+    Planted {
+        name: "import-unbound",
+        what: "An imported LDAP account belongs to whoever logs in first.",
+        proofs: &[Proof::Test { promise: "I39", command: "--test slow people::import_unbound" }],
+    },
+    Planted {
         name: "incarnation-ignored",
         what: "A restarted node is treated as if it had never crashed.",
         proofs: &[
@@ -355,6 +380,11 @@ pub const PLANTED: &[Planted] = &[
         name: "limit-erases-at-once",
         what: "A lowered limit erases at once.",
         proofs: &[Proof::Test { promise: "I38", command: "--test quick a_mistyped_limit" }],
+    },
+    Planted {
+        name: "local-beside-directory",
+        what: "A command gives a name of the directory to a local account.",
+        proofs: &[Proof::Test { promise: "I39", command: "--test slow people::local_beside_directory" }],
     },
     Planted {
         name: "log-age-reset",
@@ -512,6 +542,11 @@ pub const PLANTED: &[Planted] = &[
         name: "scores-ignored",
         what: "A node with a low score keeps its homes, and stays ready.",
         proofs: &[Proof::Outage { class: Class::CutLink }],
+    },
+    Planted {
+        name: "second-account-of-subject",
+        what: "A person who is renamed at the source gets a second account.",
+        proofs: &[Proof::Test { promise: "I39", command: "--test slow people::second_account_of_subject" }],
     },
     Planted {
         name: "shown-lines-erased",

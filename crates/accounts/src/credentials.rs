@@ -1,5 +1,6 @@
 //! The credentials of all accounts. Meta's leader decides each request once and logs the decision; every replica applies it.
 
+mod subjects;
 mod trash;
 
 use std::fmt;
@@ -12,6 +13,7 @@ use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use sha2::{Digest, Sha256};
 
 use crate::planted::{self, Bug};
+pub use subjects::SubjectIndex;
 use trash::AccountTrash;
 pub use trash::Trashed;
 
@@ -25,6 +27,8 @@ pub struct Accounts {
     standings: RedBlackTreeMapSync<BareJid, Standing>,
     /// Another index: the console admins that are not suspended.
     admins: AccountSet,
+    /// A third: the accounts of each subject, also those in the trash.
+    subjects: SubjectIndex,
 }
 
 /// A set of accounts whose clones share unchanged data.
@@ -92,8 +96,8 @@ impl Account {
 }
 
 /// Who verifies the logins of an account. An outside source has a *subject*: its own lasting id for the person, so that a reused
-/// name inherits nothing. If the subject is empty, the next login sets it.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+/// name inherits nothing. If the subject is empty, the account is *unbound*: the next login or round of the directory sets it.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub enum Source {
     /// The stored credentials.
     #[default]
@@ -108,6 +112,19 @@ impl Source {
     /// Whether another server verifies the logins.
     pub fn is_outside(&self) -> bool {
         *self != Source::Password
+    }
+
+    /// The person's id at an outside source, unless the account is unbound.
+    pub fn subject(&self) -> Option<&str> {
+        match self {
+            Source::Ldap(subject) | Source::Token(subject) if !subject.is_empty() => Some(subject),
+            _ => None,
+        }
+    }
+
+    /// Whether this is an LDAP account without a subject.
+    pub fn is_unbound_ldap(&self) -> bool {
+        matches!(self, Source::Ldap(subject) if subject.is_empty())
     }
 
     /// Whether a login that `proven` has verified may use an account of this source.
@@ -180,6 +197,12 @@ pub enum AccountRefusal {
     /// The account has another source or subject than the request needs.
     #[error("another source verifies the logins of {0}; change the password there")]
     OtherSource(BareJid),
+    /// The subject belongs to this other account.
+    #[error("this person has the account {0} already, and logs in under that name")]
+    SubjectTaken(BareJid),
+    /// A login would take the name or the subject of this deleted account.
+    #[error("the deleted account {0} had this name or this person, so only `conclave user source` creates the account")]
+    Used(BareJid),
     /// The name is `.` or `..`, or that of an admin or a guest, or an invitation or the directory holds it.
     #[error("the name {0} is reserved; choose another one")]
     Reserved(BareJid),
@@ -291,6 +314,7 @@ impl Accounts {
         match change {
             AccountChange::Begin(secret) => self.secret = Some(secret.clone()),
             AccountChange::Put(jid, account) => {
+                self.update_subject(jid, &account.source);
                 self.trash.remove(jid);
                 if let Some(Trashed { since, .. }) = account.trashed {
                     self.accounts.remove_mut(jid);
@@ -303,6 +327,7 @@ impl Accounts {
                 update_index(&mut self.admins, jid, account.is_admin && !account.standing().is_suspended);
             }
             AccountChange::Delete(jid) => {
+                self.update_subject(jid, &Source::Password);
                 self.trash.remove(jid);
                 self.accounts.remove_mut(jid);
                 self.update_standing(jid, Standing::default());

@@ -12,6 +12,7 @@ pub mod byte_rate;
 pub mod credentials;
 mod data;
 mod decision;
+pub mod doubts;
 pub mod fast;
 pub mod features;
 pub mod files;
@@ -33,7 +34,7 @@ mod shared_map;
 mod step;
 
 pub use blocklist::{Blocklist, sender_of};
-pub use credentials::{Account, AccountChange, AccountRefusal, AccountRequest, Accounts, Secret, Source, Trashed};
+pub use credentials::{Account, AccountChange, AccountRefusal, AccountRequest, Accounts, Secret, Source, SubjectIndex, Trashed};
 pub use data::{AccountData, DataChange, Profile};
 pub use decision::{AccountDirectory, Circumstances, Decision, disk_full};
 pub use features::vcard;

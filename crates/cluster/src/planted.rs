@@ -22,6 +22,10 @@ pub use switch::names;
 
 switch::bugs! {
     enum Bug {
+        /// Planted bug: a login creates a deleted account again.
+        DeletedAccountReturns = "deleted-account-returns",
+        /// Planted bug: a person who is renamed at the source gets a second account.
+        SecondAccountOfSubject = "second-account-of-subject",
         /// Planted bug: the archive of a temporary room ends with its last occupant.
         TemporaryRoomErased = "temporary-room-erased",
         /// Planted bug: the erasure of an account that was undone hits its next deletion.

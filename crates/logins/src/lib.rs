@@ -30,7 +30,7 @@ pub use claims::Bearer;
 pub use endpoint::{Endpoint, EndpointSettings, HttpResponse, NoResponse, retry_after};
 pub use http::{body as read_body, builder_for as http_client, explain as explain_http, secure_url};
 pub use issuer::{Issuer, is_jwt};
-pub use ldap::{Directory, Person};
+pub use ldap::{Claim, Directory, NameHolder, Person, Presence, Round, Sought, check_filter};
 pub use setup::{LiveFile, authorities, tls as client_tls};
 
 /// The maximum length of a source's id for a person (OpenID Connect Core §2). Every node keeps it in memory.

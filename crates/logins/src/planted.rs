@@ -9,6 +9,10 @@ pub use switch::{names, plant};
 
 switch::bugs! {
     enum Bug {
+        /// Planted bug: a disabled entry counts like any other.
+        DisabledEntryStays = "disabled-entry-stays",
+        /// Planted bug: a round believes the first server, even if that is empty.
+        FirstServerDecides = "first-server-decides",
         /// Planted bug: an empty password goes to the directory, which takes it for an anonymous bind.
         EmptyPasswordBinds = "empty-password-binds",
     }

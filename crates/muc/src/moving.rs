@@ -3,6 +3,7 @@
 mod form;
 mod message;
 mod plan;
+mod way_back;
 
 use compact_str::CompactString;
 use conclave_xmpp::{BareJid, Element, Timestamp, ns, stanza_text};
@@ -13,6 +14,7 @@ use crate::request::Service;
 use crate::room::Room;
 pub use message::ImportedMessage;
 pub use plan::ImportPlan;
+pub use way_back::{LaterDecisions, gains};
 
 /// The namespace of a room's file.
 pub const NS: &str = "urn:conclave:room:1";
@@ -33,6 +35,8 @@ pub struct RoomHead {
     pub vcard: Option<Element>,
     /// The `<message/>` with the subject, as a joining occupant gets it.
     pub subject: Option<Element>,
+    /// When the room was like this. Only the files of backups and of merges tell.
+    pub time: Option<Timestamp>,
 }
 
 /// The query for a room's configuration form (XEP-0045 §10.2).
@@ -94,7 +98,7 @@ impl RoomHead {
                 (name, namespace) => return Err(format!("<{name} xmlns='{namespace}'/> is unknown, or stands twice")),
             }
         }
-        Ok(RoomHead { jid, form: form.ok_or("the room's configuration form is missing")?, items, vcard, subject })
+        Ok(RoomHead { jid, form: form.ok_or("the room's configuration form is missing")?, items, vcard, subject, time: None })
     }
 
     /// The elements, in the order of a file.
@@ -140,6 +144,7 @@ impl Room {
                 .as_ref()
                 .filter(|subject| !subject.text.is_empty())
                 .and_then(|subject| message::of_subject(&subject.message)),
+            time: None,
         })
     }
 }

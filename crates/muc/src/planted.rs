@@ -9,6 +9,8 @@ pub use switch::{names, plant};
 
 switch::bugs! {
     enum Bug {
+        /// Planted bug: a repeated import lifts a ban.
+        ImportLiftsBan = "import-lifts-ban",
         /// Planted bug: a room erases what its limits once hid, although they have been raised since.
         ShownLinesErased = "shown-lines-erased",
         /// Planted bug: a private message goes to the wrong occupant: the one whose nick sorts next to the receiver's.

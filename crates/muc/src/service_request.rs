@@ -26,6 +26,9 @@ pub use seats::ListedSeat;
 /// The XML namespace of the requests that only the MUC service itself sends to rooms. They never leave the cluster.
 pub const NS: &str = "urn:conclave:service:1";
 
+/// The maximum number of accounts in [`ServiceRequest::AdoptMembers`]. They share a log entry.
+pub const ADOPTIONS_MAX: usize = crate::features::admin::ITEMS_MAX;
+
 /// The values of a room's configuration form, by field name. A name may omit the prefix `muc#roomconfig_`.
 pub type RoomOptions = BTreeMap<String, Vec<String>>;
 
@@ -93,6 +96,8 @@ pub enum ServiceRequest {
     ReadOptions,
     /// Fail unless the room suits a group of accounts. The answer has the attribute `created`, if the room knows that time.
     CheckForTeam,
+    /// Turn the own memberships of these accounts into those of the room's groups. Since feature level 22.
+    AdoptMembers(Vec<BareJid>),
     /// Set the given fields of the room's configuration.
     Configure(RoomOptions),
     /// List a page of the affiliations, sorted by JID. The home of an older version lists all, sorted by rank.
@@ -255,6 +260,10 @@ impl ServiceRequest {
             ServiceRequest::SetVCard(vcard) => (IqKind::Set, vcard.clone()),
             ServiceRequest::ShowAvatar { jid, hash } => (IqKind::Set, own("avatar").with("jid", jid.as_str()).with("hash", hash)),
             ServiceRequest::CheckForTeam => (IqKind::Get, own("check-for-team")),
+            ServiceRequest::AdoptMembers(members) => {
+                let items = members.iter().map(|jid| affiliation_item(jid.as_str(), "member"));
+                (IqKind::Set, own("adopt-members").with_children(items))
+            }
             ServiceRequest::ReadOptions => (IqKind::Get, owner()),
             ServiceRequest::Configure(options) => (IqKind::Set, owner().with_child(form(options))),
             ServiceRequest::ListAffiliations { after, max } => {

@@ -6,9 +6,11 @@ pub mod console_admins;
 mod directory_names;
 mod first_logins;
 pub mod invitations;
+mod last_logins;
 pub mod links;
 mod lockouts;
 pub mod outside_logins;
+pub mod source_health;
 mod teams;
 #[cfg(test)]
 mod tests;
@@ -18,15 +20,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_accounts::{Account, AccountRefusal, AccountRequest, Source};
-use conclave_cluster::meta::{Actor, Meta, MetaRefusal, MetaRequest};
+use conclave_cluster::meta::{Actor, Meta, MetaRefusal, MetaRequest, Suspension};
 use conclave_xmpp::sasl::{Decoy, SALT_BYTES};
 use conclave_xmpp::{BareJid, Credentials, CredentialsError, Feature};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
-use tracing::info;
+use tracing::{info, warn};
 
 use crate::membership::{Cluster, MetaError};
-use crate::seed;
+use crate::{seed, ticks};
 
 /// The maximum length of an account's JID in bytes. The JID is part of a key in the state store, which limits the length of keys.
 pub const ACCOUNT_BYTES_MAX: usize = 256;
@@ -170,7 +172,7 @@ impl AccountStore {
         Ok(account)
     }
 
-    /// Sets who verifies an account's logins, and creates an outside account if needed. Its sessions stay connected.
+    /// Sets who verifies an account's logins, and creates an outside account if needed. Its sessions end only with another subject.
     pub async fn set_source(&self, name: &str, source: Source, actor: &Actor) -> Result<BareJid, AccountError> {
         let account = self.account(name)?;
         self.wait_until_forgotten(&account).await;
@@ -201,6 +203,18 @@ impl AccountStore {
         self.change_as(AccountRequest::SetSuspended(account.clone(), is_suspended), actor).await.map(|()| account)
     }
 
+    /// Notes when and why an account was suspended. The suspension holds even if this fails.
+    pub async fn note_suspension(&self, account: &BareJid, reason: Option<String>) {
+        if !self.meta().has(Feature::Identities) || !self.get(account).is_some_and(|found| found.is_suspended) {
+            return;
+        }
+
+        let suspension = Suspension { since: ticks::unix_seconds(), reason };
+        if let Err(cause) = self.ask(MetaRequest::NoteSuspension(account.clone(), suspension)).await {
+            warn!("cannot note when and why {account} was suspended: {cause}");
+        }
+    }
+
     /// Creates or updates an account from its file, and returns its generation.
     pub async fn import(&self, jid: &BareJid, account: &Account, replaces: bool) -> Result<u64, AccountError> {
         self.wait_until_forgotten(jid).await;
@@ -213,7 +227,7 @@ impl AccountStore {
         self.meta().check_level(Feature::OutsideLogins).map_err(|refusal| AccountError::Unreachable(refusal.to_string()))
     }
 
-    pub(crate) fn meta(&self) -> Arc<Meta> {
+    pub fn meta(&self) -> Arc<Meta> {
         self.meta.borrow().clone()
     }
 

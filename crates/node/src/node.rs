@@ -1,6 +1,6 @@
 //! One node of a cluster: its parts, and how it ends its clients' streams when it stops.
 
-pub mod directory_leavers;
+pub mod directory_rounds;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU32;

@@ -13,6 +13,10 @@ pub(crate) use switch::is;
 
 switch::bugs! {
     enum Bug {
+        /// Planted bug: an imported LDAP account belongs to whoever logs in first.
+        ImportUnbound = "import-unbound",
+        /// Planted bug: a command gives a name of the directory to a local account.
+        LocalBesideDirectory = "local-beside-directory",
         /// Planted bug: the planner takes the space of every node for unlimited.
         CapacityIgnored = "capacity-ignored",
         /// Planted bug: a checkpoint does not wait until the archive is on disk.

@@ -16,7 +16,7 @@ pub struct MockDirectory {
 #[derive(Default)]
 pub struct DirectoryState {
     pub entries: Vec<Entry>,
-    /// Whether a search for a name finds only the entries with that `uid`.
+    /// Whether a search for names or ids finds only the entries that have one.
     pub matches_names: bool,
     pub fault: Option<Fault>,
     /// The passwords of all binds so far.
@@ -100,12 +100,12 @@ impl DirectoryState {
     }
 }
 
-/// A filter has either a test of presence (tag 7), or the name after `uid`.
+/// A filter has either a test of presence (tag 7), or values after `uid` or `entryUUID`.
 fn matches(entry: &Entry, search: &[u8]) -> bool {
     let has = |bytes: &[u8]| search.windows(bytes.len()).any(|window| window == bytes);
-    let is_named = |uid: &[u8]| has(&[b"uid\x04", &[u8::try_from(uid.len()).unwrap()][..], uid].concat());
+    let equals = |name: &str, value: &[u8]| has(&[name.as_bytes(), &[4, u8::try_from(value.len()).unwrap()], value].concat());
 
-    has(b"\x87\x03uid") || entry.iter().any(|(name, value)| *name == "uid" && is_named(value))
+    has(b"\x87\x03uid") || entry.iter().any(|(name, value)| equals(name, value))
 }
 
 fn encoded(entry: &Entry) -> Vec<u8> {

@@ -318,6 +318,8 @@ features! {
     Effects = 22,
     /// An admin's new password that ends the sessions, and rooms that are site-only after an upgrade.
     ClosedDefaults = 22,
+    /// One account for each subject, used names, groups that follow the directory, and notes on logins and suspensions.
+    Identities = 22,
 }
 
 impl Feature {

@@ -24,7 +24,7 @@ INNOCENT = "Who let that in?"
 def spam(site: Site) -> None:
     ada = site.found()
     prosody = federate(site.first)
-    site.first.run(f"conclave room affiliate {ROOM} {servers.DOMAIN} member")
+    site.first.run(f"conclave room affiliate {ROOM} {servers.DOMAIN} member --domain")
     enter(ada)
     gajim = site.invite(Gajim, "gajim")
 

@@ -4,22 +4,28 @@ mod account_requests;
 mod deleted_accounts;
 mod first_logins;
 mod login_versions;
+mod notes;
 mod resets;
-mod token_deletions;
+mod subjects;
 mod trash;
+mod used_names;
 
 use conclave_accounts::{AccountChange, Accounts};
 use conclave_xmpp::BareJid;
+use rpds::RedBlackTreeMapSync;
 
 use super::part::{MetaHead, Part, Records, Table};
-use super::{Meta, MetaChange, NewCluster, UnixSeconds};
-use crate::wire::meta::records::{ACCOUNTS, DELETIONS, SECRET, TOKEN_DELETIONS};
-use token_deletions::TokenDeletions;
+use super::{Meta, MetaChange, NewCluster};
+use crate::wire::meta::records::{ACCOUNT_NOTES, ACCOUNTS, DELETIONS, SECRET, USED_NAMES};
+use used_names::UsedNames;
 
 pub use deleted_accounts::{Deletion, OpenDeletions};
 pub use first_logins::FirstLogin;
+pub use notes::{AccountNotes, Suspension};
 pub use resets::OwnChange;
+pub use subjects::Binding;
 pub use trash::{AccountTrashAction, AccountTrashRequest, DeleteOptions};
+pub use used_names::UsedName;
 
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct AccountTables {
@@ -27,7 +33,8 @@ pub(super) struct AccountTables {
     /// The number of accounts deleted since the cluster reached feature level 2.
     deletions: u64,
     deleted_accounts: OpenDeletions,
-    token_deletions: TokenDeletions,
+    used_names: UsedNames,
+    notes: RedBlackTreeMapSync<BareJid, AccountNotes>,
 }
 
 impl Meta {
@@ -51,18 +58,26 @@ impl AccountTables {
         self.deleted_accounts.set(account.clone(), deletion.clone());
     }
 
-    pub fn set_token_deletion(&mut self, account: &BareJid, time: Option<UnixSeconds>) {
-        self.token_deletions.set(account, time);
+    pub fn set_used_name(&mut self, name: &BareJid, used: Option<&UsedName>) {
+        self.used_names.set(name, used);
+    }
+
+    pub fn set_notes(&mut self, account: &BareJid, notes: &AccountNotes) {
+        if *notes == AccountNotes::default() {
+            self.notes.remove_mut(account);
+        } else {
+            self.notes.insert_mut(account.clone(), notes.clone());
+        }
     }
 }
 
 impl Part for AccountTables {
     fn tables(&self) -> &'static [Table] {
-        &[SECRET, ACCOUNTS, DELETIONS, TOKEN_DELETIONS]
+        &[SECRET, ACCOUNTS, DELETIONS, USED_NAMES, ACCOUNT_NOTES]
     }
 
     fn store(&self, out: &mut Records<'_>) {
-        let AccountTables { accounts, deletions, deleted_accounts, token_deletions } = self;
+        let AccountTables { accounts, deletions, deleted_accounts, used_names, notes } = self;
         out.head.deletions = *deletions;
 
         if let Some(secret) = accounts.beginning() {
@@ -76,9 +91,13 @@ impl Part for AccountTables {
         for (jid, deletion) in deleted_accounts.iter() {
             out.put(&DELETIONS, jid.as_str(), &MetaChange::Deletion(jid.clone(), deletion.clone()));
         }
-        for jid in out.keys(token_deletions.accounts(), |changed| &changed.addresses) {
-            let Some(time) = token_deletions.get(jid) else { continue };
-            out.put(&TOKEN_DELETIONS, jid.as_str(), &MetaChange::TokenDeletion(jid.clone(), Some(time)));
+        for jid in out.keys(used_names.names(), |changed| &changed.addresses) {
+            let Some(used) = used_names.get(jid) else { continue };
+            out.put(&USED_NAMES, jid.as_str(), &MetaChange::UsedName(jid.clone(), Some(used.clone())));
+        }
+        for jid in out.keys(notes.keys(), |changed| &changed.addresses) {
+            let Some(notes) = notes.get(jid) else { continue };
+            out.put(&ACCOUNT_NOTES, jid.as_str(), &MetaChange::AccountNotes(jid.clone(), notes.clone()));
         }
     }
 

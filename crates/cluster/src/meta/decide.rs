@@ -18,6 +18,9 @@ impl Meta {
 
         let ended_logins = self.protect_admins(request, &changes)?;
         changes.extend(ended_logins);
+
+        let outdated_notes = self.outdated_notes(&changes);
+        changes.extend(outdated_notes);
         Ok((changes, done))
     }
 
@@ -75,6 +78,9 @@ impl Meta {
             MetaRequest::ChangeOwnAccount(change) => return self.change_own_account(change),
             MetaRequest::LockOut(lockout) => return self.lock_out(lockout),
             MetaRequest::LogOutLeaver(leaver) => return self.log_out_leaver(leaver),
+            MetaRequest::BindAccounts(bindings) => return self.bind_accounts(bindings),
+            MetaRequest::NoteLogins { accounts, now } => return self.note_logins(accounts, *now),
+            MetaRequest::NoteSuspension(account, suspension) => return self.note_suspension(account, suspension),
         };
         self.topology.follow_up(&mut changes);
         Ok((changes, MetaDone::Done))

@@ -49,7 +49,10 @@ pub use access::{
     AccountInvitation, Actor, ApiRight, ApiToken, CheckedLogin, ConsoleLogin, ConsoleRequest, InvitationDigest, InvitationId,
     InvitationKind, InvitationUse, Issuer, Leaver, Lockout, LoginDigest, PendingInvitation, TOKENS_MAX,
 };
-pub use accounts::{AccountTrashAction, AccountTrashRequest, DeleteOptions, Deletion, FirstLogin, OpenDeletions, OwnChange};
+pub use accounts::{
+    AccountNotes, AccountTrashAction, AccountTrashRequest, Binding, DeleteOptions, Deletion, FirstLogin, OpenDeletions,
+    OwnChange, Suspension, UsedName,
+};
 pub use acme::{
     ACME_NAMES_MAX, Acme, AcmeAccount, AcmeCause, AcmeCertificate, AcmeFailedOrder, AcmeFailure, AcmeKey, AcmeNames, AcmeOrder,
     AcmeRateLimit, AcmeTarget,
@@ -68,7 +71,8 @@ pub use restore::{NewCluster, archived_in, as_recoverable, for_backup, is_accoun
 pub use service_settings::{SITE_ONLY_ROOMS, ServiceSettings};
 pub use stored::StoredMeta;
 pub use teams::{
-    LostRoom, NameRecord, Renames, Team, TeamChange, TeamEdit, TeamId, TeamRefusal, TeamRequest, Teams, TrashedTeam,
+    FILTER_BYTES_MAX, LostRoom, NameRecord, Renames, Team, TeamChange, TeamEdit, TeamId, TeamRefusal, TeamRequest, Teams,
+    TrashedTeam,
 };
 pub(crate) use topology::TopologyHead;
 pub use topology::{
@@ -132,8 +136,10 @@ pub enum MetaChange {
     BackedUp(UnixSeconds),
     /// Adds an invitation to create an account; `None` removes it. Since feature level 12.
     Invitation(InvitationDigest, Option<AccountInvitation>),
-    /// Records when the account of a token was deleted; `None` removes the record. Since feature level 18.
-    TokenDeletion(BareJid, Option<UnixSeconds>),
+    /// Records the deletion of an account of this name; `None` removes the record. Since feature level 18.
+    UsedName(BareJid, Option<UsedName>),
+    /// Sets the notes on an account. Since feature level 22.
+    AccountNotes(BareJid, AccountNotes),
     /// A change of the teams. Since feature level 19.
     Team(TeamChange),
     /// Replaces the record of ACME. Since feature level 20.
@@ -210,7 +216,8 @@ impl Meta {
             }
             MetaChange::Account(change) => self.account_tables.change_account(change),
             MetaChange::Deletion(account, deletion) => self.account_tables.set_deletion(account, deletion),
-            MetaChange::TokenDeletion(account, time) => self.account_tables.set_token_deletion(account, *time),
+            MetaChange::UsedName(name, used) => self.account_tables.set_used_name(name, used.as_ref()),
+            MetaChange::AccountNotes(account, notes) => self.account_tables.set_notes(account, notes),
             MetaChange::Team(change) => self.teams.apply(change),
             MetaChange::ApiToken(name, token) => self.access.set_api_token(name, token.as_ref()),
             MetaChange::ConsoleLogin(digest, login) => self.access.set_console_login(digest, login.as_ref()),

@@ -6,9 +6,9 @@ use conclave_accounts::{AccountRefusal, AccountRequest, Secret};
 use conclave_xmpp::{BareJid, Jid, Timestamp};
 
 use super::{
-    AccountInvitation, AccountTrashRequest, Acme, ApiToken, AuditRow, Authority, Ban, BanListEdit, ConsoleRequest, Deletion,
-    FirstLogin, InvitationDigest, InvitationId, InvitationUse, Leaver, Location, Lockout, Move, NodeRelays, OwnChange,
-    ServiceSettings, TeamRefusal, TeamRequest, UnixSeconds,
+    AccountInvitation, AccountTrashRequest, Acme, ApiToken, AuditRow, Authority, Ban, BanListEdit, Binding, ConsoleRequest,
+    Deletion, FirstLogin, InvitationDigest, InvitationId, InvitationUse, Leaver, Location, Lockout, Move, NodeRelays, OwnChange,
+    ServiceSettings, Suspension, TeamRefusal, TeamRequest, UnixSeconds,
 };
 use crate::incarnation::Incarnation;
 
@@ -162,6 +162,17 @@ pub enum MetaRequest {
     LockOut(Box<Lockout>),
     /// Ends the logins of an account whose outside source no longer knows the person.
     LogOutLeaver(Box<Leaver>),
+    /// From a round of the directory: gives unbound accounts their subjects. Since feature level 22, like the next two requests.
+    BindAccounts(Vec<Binding>),
+    /// From the node at which these accounts have logged in.
+    NoteLogins {
+        /// The accounts.
+        accounts: Vec<BareJid>,
+        /// The asking node's time.
+        now: UnixSeconds,
+    },
+    /// Says when and why this account was suspended.
+    NoteSuspension(BareJid, Suspension),
     /// Reports that shards have removed a deleted account from all their rooms.
     Cleared {
         /// The deleted account.

@@ -77,7 +77,8 @@ impl StoredMeta {
             MetaChange::Account(AccountChange::Put(jid, _) | AccountChange::Delete(jid))
             | MetaChange::Team(TeamChange::Name(jid, _) | TeamChange::Lost(jid, _))
             | MetaChange::Ban(jid, _)
-            | MetaChange::TokenDeletion(jid, _) => _ = self.changed.addresses.insert(jid.clone()),
+            | MetaChange::AccountNotes(jid, _)
+            | MetaChange::UsedName(jid, _) => _ = self.changed.addresses.insert(jid.clone()),
             MetaChange::Team(
                 TeamChange::Create(Team { id, .. })
                 | TeamChange::Edit(id, _)

@@ -19,6 +19,7 @@ use crate::wire::meta::records::{LOST_ROOMS, NAMES, TEAMS, TRASHED_TEAMS};
 use names::Names;
 use trash::TeamTrash;
 
+pub use limits::FILTER_BYTES_MAX;
 pub use names::{NameRecord, Renames};
 pub use requests::{TeamRefusal, TeamRequest};
 pub use trash::{LostRoom, TrashedTeam};
@@ -37,6 +38,8 @@ pub struct Team {
     pub has_contacts: bool,
     /// Whether each new LDAP account becomes a member.
     pub takes_ldap: bool,
+    /// If set, the LDAP accounts among the members are those whose entries match it. Since feature level 22.
+    pub ldap_filter: Option<String>,
     /// The members. Each is an account that exists, or waits in the trash.
     pub members: BTreeSet<BareJid>,
     /// The rooms, each with its `created`. A later room of the same name is not the team's.
@@ -54,6 +57,8 @@ pub struct TeamEdit {
     pub has_contacts: Option<bool>,
     /// Whether new LDAP accounts become members from now on.
     pub takes_ldap: Option<bool>,
+    /// The new filter; an empty one removes it.
+    pub ldap_filter: Option<String>,
     /// The accounts to add.
     pub add: BTreeSet<BareJid>,
     /// The accounts to remove.
@@ -194,6 +199,9 @@ impl Team {
         }
         self.has_contacts = edit.has_contacts.unwrap_or(self.has_contacts);
         self.takes_ldap = edit.takes_ldap.unwrap_or(self.takes_ldap);
+        if let Some(filter) = &edit.ldap_filter {
+            self.ldap_filter = Some(filter.clone()).filter(|filter| !filter.is_empty());
+        }
 
         self.members.extend(edit.add.iter().cloned());
         self.members.retain(|member| !edit.remove.contains(member));

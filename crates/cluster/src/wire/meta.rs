@@ -6,6 +6,7 @@ mod ban_lists;
 mod bans;
 mod console;
 mod logins;
+mod people;
 pub(crate) mod records;
 mod relays;
 mod requests;
@@ -66,7 +67,8 @@ fn encode_change(change: &MetaChange) -> proto::change::Change {
         MetaChange::ClosedReports(address, until) => To::ClosedReports(bans::encode_closing(address, *until)),
         MetaChange::Ban(jid, ban) => To::Ban(bans::encode(jid, ban.as_ref())),
         MetaChange::BackedUp(seconds) => To::BackedUp(seconds.0),
-        MetaChange::TokenDeletion(account, time) => To::TokenDeletion(logins::encode_token_deletion(account, *time)),
+        MetaChange::UsedName(name, used) => To::UsedName(people::encode_used_name(name, used.as_ref())),
+        MetaChange::AccountNotes(account, notes) => To::AccountNotes(people::encode_notes(account, notes)),
         MetaChange::Invitation(digest, Some(invitation)) => To::AccountInvitation(logins::encode_invitation(digest, invitation)),
         MetaChange::Invitation(digest, None) => To::AccountInvitationGone(digest.to_vec()),
     }
@@ -114,7 +116,8 @@ fn decode_change(change: proto::change::Change) -> Decoded<MetaChange> {
         From::ClosedReports(record) => bans::decode_closing(&record, MetaChange::ClosedReports),
         From::Ban(ban) => bans::decode(ban, MetaChange::Ban),
         From::BackedUp(seconds) => MetaChange::BackedUp(UnixSeconds(seconds)),
-        From::TokenDeletion(deletion) => logins::decode_token_deletion(deletion),
+        From::UsedName(used) => people::decode_used_name(used)?,
+        From::AccountNotes(notes) => people::decode_notes(notes),
         From::AccountInvitation(invitation) => {
             let (digest, invitation) = logins::decode_invitation(invitation)?;
             MetaChange::Invitation(digest, Some(invitation))

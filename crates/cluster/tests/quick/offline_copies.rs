@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use conclave_cluster::home::Directory;
 use conclave_cluster::meta::FEATURE_LEVEL;
-use conclave_muc::moving::ImportPlan;
+use conclave_muc::moving::{ImportPlan, LaterDecisions};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_muc::{BackendSettings, OwnDomains, RoomPrefixes};
 use conclave_xmpp::access::Sanctions;
@@ -184,7 +184,7 @@ fn an_import_keeps_the_wishes_of_an_export() {
     register(&mut without, "bob", Some("0"));
 
     for (file, present, wants_copies) in [(&with, &without, true), (&without, &with, false)] {
-        let requests = ImportPlan::of(&head(file), &file.context).unwrap().requests(&head(present));
+        let requests = ImportPlan::of(&head(file), LaterDecisions::NONE, &file.context).unwrap().requests(&head(present));
         assert!(requests.contains(&ServiceRequest::ImportWish { jid: "bob@h".to_owned(), wants_copies }), "{requests:?}");
     }
 }

@@ -9,7 +9,7 @@ use conclave_accounts::features::import::offline::OfflineMessages;
 use conclave_accounts::features::import::{AccountPlan, archive, login};
 use conclave_fuzz::DECOY;
 use conclave_muc::Context;
-use conclave_muc::moving::{ImportPlan, ImportedMessage};
+use conclave_muc::moving::{ImportPlan, LaterDecisions, ImportedMessage};
 use conclave_server::cli::moving::account_file::{self, AccountFile, Entry, MessageList};
 use conclave_server::cli::moving::account_table;
 use conclave_server::cli::moving::room_file::RoomReader;
@@ -60,7 +60,7 @@ fn read_accounts(path: &Path) {
 fn read_room(path: &Path) -> Result<(), String> {
     let (head, mut reader) = RoomReader::open(path)?;
     let service = conclave_muc::Service { feature_level: conclave_cluster::meta::FEATURE_LEVEL, ..Default::default() };
-    let plan = ImportPlan::of(&head, &Context::outside_a_cluster(service.into(), NOW))?;
+    let plan = ImportPlan::of(&head, LaterDecisions::NONE, &Context::outside_a_cluster(service.into(), NOW))?;
 
     while let Some(result) = reader.next_result()? {
         let _ = ImportedMessage::of_result(&head.jid, &result, plan.shows_jids());

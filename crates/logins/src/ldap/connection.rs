@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::panic::AssertUnwindSafe;
+use std::time::Duration;
 
 use futures_util::FutureExt;
 use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, LdapError, LdapResult, Scope, SearchEntry, SearchOptions, StdStream};
@@ -29,11 +30,14 @@ const SERVER_LIMITS: [u32; 2] = [3, 11];
 /// `ldap3` panics on such a response.
 const MALFORMED: &str = "its response is not valid LDAP";
 
+/// The timeout for a search of a round. It names many entries, and nobody waits for it.
+const BULK_MAX: Duration = Duration::from_secs(30);
+
 pub(super) struct Search {
     pub filter: String,
-    entries_max: i32,
+    pub entries_max: i32,
     /// Whether some of the matching entries are enough. A login must know them all.
-    is_sample: bool,
+    pub is_sample: bool,
     /// Also holds for the bind that follows.
     pub deadline: Instant,
 }
@@ -43,6 +47,12 @@ pub(super) struct Found {
     pub entries: Vec<SearchEntry>,
     /// Whether further entries match.
     pub has_more: bool,
+    pub connection: Connection,
+}
+
+/// A connection on which the node has bound as itself. Clones share it.
+#[derive(Clone)]
+pub(super) struct Connection {
     /// An index into the directory's servers.
     pub server: usize,
     pub address: SocketAddr,
@@ -57,37 +67,61 @@ impl Search {
     pub fn sample(filter: String, entries_max: i32) -> Search {
         Search { is_sample: true, ..Search::new(filter, entries_max) }
     }
+
+    pub fn bulk(filter: String, entries_max: i32) -> Search {
+        Search { deadline: Instant::now() + BULK_MAX, ..Search::new(filter, entries_max) }
+    }
 }
 
 impl Directory {
     pub(super) async fn search_at_address(&self, server: usize, address: SocketAddr, search: &Search) -> Result<Found, Failure> {
         let url = &self.servers[server].url;
         let calls = async {
-            let unsearched = |error| failure(url, "cannot search `ldap_base`", error);
             let mut ldap = self.connect(url, address).await.map_err(|error| failure(url, "cannot connect", error))?;
             self.bind_as_service(url, &mut ldap).await?;
-
-            ldap.with_search_options(SearchOptions::new().sizelimit(search.entries_max));
-            let found = ldap.search(&self.base, Scope::Subtree, &search.filter, self.query.attributes()).await;
-            let ldap3::SearchResult(entries, result) = found.map_err(unsearched)?;
-            let has_more = result.rc == SIZE_LIMIT_EXCEEDED;
-            let has_enough = search.is_sample && !entries.is_empty() && SERVER_LIMITS.contains(&result.rc);
-            if !has_more && !has_enough {
-                result.success().map_err(unsearched)?;
-            }
-
-            let entries = entries.into_iter().map(SearchEntry::construct).collect();
-            Ok(Found { entries, has_more, server, address, ldap })
+            self.run(Connection { server, address, ldap }, search).await
         };
-        AssertUnwindSafe(calls).catch_unwind().await.unwrap_or_else(|_| Err(Failure::Permanent(format!("{url}: {MALFORMED}"))))
+        without_panic(url, calls).await
     }
 
-    pub(super) async fn bind(&self, found: &mut Found, dn: &str, password: &str, deadline: Instant) -> Result<(), LoginError> {
-        let url = &self.servers[found.server].url;
+    /// Searches without a new bind. Hosted directories ration those.
+    pub(super) async fn search_again(&self, connection: &Connection, search: &Search) -> Result<Found, String> {
+        let url = &self.servers[connection.server].url;
+        match timeout_at(search.deadline, without_panic(url, self.run(connection.clone(), search))).await {
+            Ok(Ok(found)) => Ok(found),
+            Ok(Err(Failure::Transient(cause) | Failure::Permanent(cause))) => Err(cause),
+            Err(_) => Err(format!("{url}: a search has timed out")),
+        }
+    }
+
+    async fn run(&self, mut connection: Connection, search: &Search) -> Result<Found, Failure> {
+        let url = &self.servers[connection.server].url;
+        let unsearched = |error| failure(url, "cannot search `ldap_base`", error);
+
+        let ldap = connection.ldap.with_search_options(SearchOptions::new().sizelimit(search.entries_max));
+        let found = ldap.search(&self.base, Scope::Subtree, &search.filter, self.query.attributes()).await;
+        let ldap3::SearchResult(entries, result) = found.map_err(unsearched)?;
+
+        let has_more = result.rc == SIZE_LIMIT_EXCEEDED;
+        let has_enough = search.is_sample && !entries.is_empty() && SERVER_LIMITS.contains(&result.rc);
+        if !has_more && !has_enough {
+            result.success().map_err(unsearched)?;
+        }
+        Ok(Found { entries: entries.into_iter().map(SearchEntry::construct).collect(), has_more, connection })
+    }
+
+    pub(super) async fn bind(
+        &self,
+        connection: &mut Connection,
+        dn: &str,
+        password: &str,
+        deadline: Instant,
+    ) -> Result<(), LoginError> {
+        let url = &self.servers[connection.server].url;
         let calls = async {
-            let bound = found.ldap.simple_bind(dn, password).await.and_then(LdapResult::success);
+            let bound = connection.ldap.simple_bind(dn, password).await.and_then(LdapResult::success);
             // The verdict stands even if the server has closed the connection.
-            let _ = found.ldap.unbind().await;
+            let _ = connection.ldap.unbind().await;
             bound
         };
 
@@ -120,6 +154,10 @@ impl Directory {
         let bound = ldap.simple_bind(dn, &password).await.and_then(LdapResult::success);
         bound.map(drop).map_err(|error| failure(url, "cannot bind as `ldap_bind_dn`", error))
     }
+}
+
+async fn without_panic(url: &Url, calls: impl Future<Output = Result<Found, Failure>>) -> Result<Found, Failure> {
+    AssertUnwindSafe(calls).catch_unwind().await.unwrap_or_else(|_| Err(Failure::Permanent(format!("{url}: {MALFORMED}"))))
 }
 
 fn failure(url: &Url, step: &str, error: LdapError) -> Failure {

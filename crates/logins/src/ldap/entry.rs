@@ -4,6 +4,7 @@ use conclave_config::Settings;
 use conclave_xmpp::BareJid;
 use ldap3::{SearchEntry, ldap_escape, parse_filter};
 
+use super::disabled;
 use crate::SUBJECT_BYTES_MAX;
 
 /// The lasting id of an entry (RFC 4530), and its counterpart in Active Directory.
@@ -28,14 +29,35 @@ impl Query {
         let full_name_attribute = optional("ldap_full_name_attribute", &settings.ldap_full_name_attribute)?;
 
         let condition = settings.ldap_filter.as_deref().unwrap_or_default().trim().to_owned();
-        if !condition.is_empty() && (!condition.starts_with('(') || parse_filter(&condition).is_err()) {
-            return Err(format!("`ldap_filter`: {condition:?} is not one filter in parentheses (RFC 4515)"));
+        if !condition.is_empty() {
+            check_filter(&condition).map_err(|cause| format!("`ldap_filter`: {cause}"))?;
         }
         Ok(Query { domain: settings.domain.clone(), attribute, id_attribute, full_name_attribute, condition })
     }
 
     pub fn filter(&self, name: &str) -> String {
-        format!("(&{}{})", self.named(name), self.condition)
+        self.restricted(&self.named(name))
+    }
+
+    /// Matches the entries that match all `filters`, and `ldap_filter` too.
+    pub fn restricted(&self, filters: &str) -> String {
+        format!("(&{filters}{})", self.condition)
+    }
+
+    /// Matches the entry whose id [`Query::id`] turns into `subject`. A subject does not tell which form the id had.
+    pub fn with_id(&self, subject: &str) -> String {
+        let as_text = |attribute: &str| format!("({attribute}={})", ldap_escape(subject));
+        let as_bytes = |attribute: &str, bytes: Option<Vec<u8>>| {
+            let escaped = bytes.map(|bytes| bytes.iter().map(|byte| format!("\\{byte:02x}")).collect::<String>());
+            escaped.map(|escaped| format!("({attribute}={escaped})")).unwrap_or_default()
+        };
+
+        let [text, bytes] = match self.id_attribute.as_deref() {
+            None => [as_text(UUID), as_bytes(GUID, guid_bytes(subject))],
+            Some(id) if id.eq_ignore_ascii_case(GUID) => [as_text(id), as_bytes(id, guid_bytes(subject))],
+            Some(id) => [as_text(id), as_bytes(id, hex::decode(subject).ok())],
+        };
+        format!("(|{text}{bytes})")
     }
 
     /// Matches the entries of this name, whether or not they may log in.
@@ -44,7 +66,11 @@ impl Query {
     }
 
     pub fn everybody(&self) -> String {
-        format!("(&({}=*){})", self.attribute, self.condition)
+        self.restricted(&self.with_any_name())
+    }
+
+    pub fn with_any_name(&self) -> String {
+        format!("({}=*)", self.attribute)
     }
 
     pub fn attributes(&self) -> Vec<&str> {
@@ -53,6 +79,7 @@ impl Query {
             None => vec![&self.attribute, UUID, GUID],
         };
         attributes.extend(self.full_name_attribute.as_deref());
+        attributes.extend(disabled::ATTRIBUTES);
         attributes
     }
 
@@ -87,6 +114,14 @@ impl Query {
     }
 }
 
+/// Fails unless `filter` can stand beside others in a search.
+pub fn check_filter(filter: &str) -> Result<(), String> {
+    if !filter.starts_with('(') || parse_filter(filter).is_err() {
+        return Err(format!("{filter:?} is not one filter in parentheses (RFC 4515)"));
+    }
+    Ok(())
+}
+
 fn attribute_name(key: &str, name: &str) -> Result<String, String> {
     if !name.starts_with(|c: char| c.is_ascii_alphabetic()) || name.contains(|c: char| !c.is_ascii_alphanumeric() && c != '-') {
         return Err(format!("`{key}`: {name:?} is not the name of an attribute"));
@@ -116,7 +151,7 @@ fn fits_subject(id: &str) -> bool {
     (1..=SUBJECT_BYTES_MAX).contains(&id.len())
 }
 
-fn texts<'a>(entry: &'a SearchEntry, attribute: &'a str) -> impl Iterator<Item = &'a str> {
+pub(super) fn texts<'a>(entry: &'a SearchEntry, attribute: &'a str) -> impl Iterator<Item = &'a str> {
     values(entry, attribute).filter_map(|value| str::from_utf8(value).ok())
 }
 
@@ -127,11 +162,18 @@ fn values<'a>(entry: &'a SearchEntry, attribute: &'a str) -> impl Iterator<Item 
     texts.chain(others).filter(move |(name, _)| name.eq_ignore_ascii_case(attribute)).map(|(_, value)| value)
 }
 
-/// Formats a GUID as the tools of Active Directory do: the first three groups are little-endian.
+/// The bytes of each group of a GUID, as the tools of Active Directory show it: the first three groups are little-endian.
+const GUID_GROUPS: [&[usize]; 5] = [&[3, 2, 1, 0], &[5, 4], &[7, 6], &[8, 9], &[10, 11, 12, 13, 14, 15]];
+
 fn guid(bytes: &[u8]) -> Option<String> {
     let bytes: &[u8; 16] = bytes.try_into().ok()?;
-    let groups: [&[usize]; 5] = [&[3, 2, 1, 0], &[5, 4], &[7, 6], &[8, 9], &[10, 11, 12, 13, 14, 15]];
-    Some(groups.map(|group| group.iter().map(|at| format!("{:02x}", bytes[*at])).collect::<String>()).join("-"))
+    Some(GUID_GROUPS.map(|group| group.iter().map(|at| format!("{:02x}", bytes[*at])).collect::<String>()).join("-"))
+}
+
+/// The inverse of [`guid`]. It only swaps bytes, so the same order undoes it.
+fn guid_bytes(text: &str) -> Option<Vec<u8>> {
+    let shown: [u8; 16] = hex::decode(text.replace('-', "")).ok()?.try_into().ok()?;
+    Some(GUID_GROUPS.concat().into_iter().map(|at| shown[at]).collect())
 }
 
 #[cfg(test)]
@@ -142,6 +184,11 @@ mod tests {
     use super::*;
 
     proptest! {
+        #[test]
+        fn a_guid_gives_its_bytes_back(bytes: [u8; 16]) {
+            prop_assert_eq!(guid_bytes(&guid(&bytes).unwrap()), Some(bytes.to_vec()));
+        }
+
         #[test]
         fn any_name_is_the_value_of_one_equality(name in r"[a*()\\=&|\x00é]{1,12}") {
             let domain = BareJid::from_stored("localhost");

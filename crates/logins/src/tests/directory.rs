@@ -1,15 +1,16 @@
 use conclave_testkit::mock_directory::{Fault, MockDirectory, person};
 use conclave_xmpp::BareJid;
 
-use super::{assert_verdict, load, skip};
-use crate::{Directory, LoginError};
+use super::{NOW, assert_verdict, load, skip};
+use crate::{Claim, Directory, LoginError, Presence, Sought};
 
 pub(super) fn directory(settings: &str) -> Directory {
     load(settings, "").unwrap().0.directory.unwrap()
 }
 
 pub(super) async fn log_in(directory: &Directory, password: &str) -> Result<String, LoginError> {
-    directory.verify(&BareJid::parse("ann@localhost").unwrap(), password).await.map(|person| person.subject)
+    let account = &BareJid::parse("ann@localhost").unwrap();
+    directory.verify(Claim { account, subject: None, password, now: NOW }).await.map(|person| person.subject)
 }
 
 #[tokio::test]
@@ -142,4 +143,69 @@ async fn a_partial_result_is_enough_for_the_alarm_but_not_for_a_login() {
 
     mock.state().entries.clear();
     assert!(directory.check().await.is_err());
+}
+
+#[tokio::test]
+async fn only_an_admins_lock_disables_an_entry() {
+    let mock = MockDirectory::start(Vec::new());
+    let directory = directory(&mock.settings());
+    let account = &BareJid::parse("ann@localhost").unwrap();
+
+    for (attribute, value, is_disabled) in [
+        ("userAccountControl", "514", true),
+        ("userAccountControl", "66048", false),
+        ("accountExpires", "134444735990000000", true),
+        ("accountExpires", "134444736010000000", false),
+        ("accountExpires", "0", false),
+        ("accountExpires", "9223372036854775807", false),
+        ("nsAccountLock", "TRUE", true),
+        ("nsAccountLock", "false", false),
+        ("pwdAccountLockedTime", "000001010000Z", true),
+        ("pwdAccountLockedTime", "20270105120000Z", false),
+    ] {
+        mock.state().entries = vec![[person("ann", "1"), vec![(attribute, value.as_bytes())]].concat()];
+        assert_verdict(log_in(&directory, "secret").await, if is_disabled { "refused: is disabled" } else { "ok" });
+
+        let mut round = directory.begin_round(NOW).await.unwrap();
+        let expected = if is_disabled { Presence::Disabled } else { Presence::Active };
+        assert_eq!(round.find(&[Sought { account, subject: None }], None).await, Ok(vec![expected("1".to_owned())]), "{value}");
+    }
+}
+
+#[tokio::test]
+async fn a_bound_account_follows_its_entry_through_a_rename() {
+    let renamed = vec![("uid", &b"anna"[..]), ("objectGUID", b"0123456789abcde\xff")];
+    let mock = MockDirectory::start(renamed);
+    mock.state().entries.push(person("ann", "2"));
+    mock.state().matches_names = true;
+    let directory = directory(&mock.settings());
+
+    let account = &BareJid::parse("ann@localhost").unwrap();
+    for (subject, expected) in [("33323130-3534-3736-3839-6162636465ff", "ok"), ("3", "refused: has another subject")] {
+        let verdict = directory.verify(Claim { account, subject: Some(subject), password: "secret", now: NOW }).await;
+        assert_verdict(verdict.map(|person| assert_eq!(person.subject, subject)), expected);
+    }
+    assert_eq!(mock.state().passwords, ["secret"]);
+}
+
+#[tokio::test]
+async fn a_round_binds_once_at_each_server_and_believes_only_what_all_working_ones_say() {
+    let servers = [(); 3].map(|()| MockDirectory::start(Vec::new()));
+    let entries =
+        [vec![person("ann", "1"), person("bob", "2"), person("eve", "3"), person("eve", "4")], vec![person("ann", "1")], vec![]];
+    for (server, entries) in servers.iter().zip(entries) {
+        server.state().entries = entries;
+    }
+
+    let urls = Vec::from_iter(servers.iter().map(|server| &server.url));
+    let settings = format!("ldap_urls = {urls:?}\nldap_base = 'dc=test'\nldap_bind_dn = 'cn=node'\nldap_password_file = 'file'");
+    let (sources, _dir) = load(&settings, "secret").unwrap();
+    let directory = sources.directory.unwrap();
+
+    let accounts = ["ann", "bob", "eve", "joe"].map(|name| BareJid::parse(&format!("{name}@localhost")).unwrap());
+    let sought = Vec::from_iter(accounts.iter().map(|account| Sought { account, subject: None }));
+    let mut round = directory.begin_round(NOW).await.unwrap();
+    let expected = [Presence::Active("1".to_owned()), Presence::Disputed, Presence::Unknown, Presence::Missing];
+    assert_eq!(round.find(&sought, None).await.unwrap(), expected);
+    assert_eq!(servers.each_ref().map(|server| server.state().passwords.len()), [1; 3]);
 }

@@ -35,6 +35,7 @@ pub(crate) fn decide(
         "affiliations" => Ok(page(iq, affiliations(iq))),
         "occupants" => Ok(page(iq, occupants(iq))),
         "check-for-team" => teams::decide_check(iq),
+        "adopt-members" => Ok(teams::decide_adoption(iq)),
         "preview" => preview::decide(iq),
         "search" => archive::decide_search(iq),
         "retract" => service_retraction::decide(iq),

@@ -130,6 +130,22 @@ pub(crate) fn decide_check(iq: &RoomIq) -> Result<Outcome, Refusal> {
     Ok(iq.result(Some(&iq.payload.clone().with_some("created", created.as_deref()).with_some("unused", unused))))
 }
 
+/// Marks plain memberships as a group's. The asking node has checked that the group has the room and the accounts.
+pub(crate) fn decide_adoption(iq: &RoomIq) -> Outcome {
+    let accounts = iq.payload.children().filter_map(|item| item.attribute("jid")).map(BareJid::from_stored);
+    let is_own = |account: &BareJid| {
+        let record = spellings::record(&iq.existing.affiliates, account);
+        record.is_some_and(|record| record.affiliation == Affiliation::Member && !record.is_of_team)
+    };
+
+    let adopted = accounts.filter(is_own).take(admin::ITEMS_MAX);
+    let items = Vec::from_iter(adopted.map(|account| membership(iq.existing, &account, true, &iq.context.service)));
+    if items.is_empty() {
+        return iq.result(None);
+    }
+    Outcome::Log(Change::Moderate(Moderation { actor: None, items, is_noted: false }))
+}
+
 /// Whether the room has no users, and nothing that earlier users have written.
 fn is_unused(existing: &RoomState) -> bool {
     let has_users = existing.affiliates.values().any(|affiliate| affiliate.affiliation != Affiliation::None);

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use conclave_xmpp::{Element, Timestamp, ns};
 
 use super::form::{Translation, translate};
+use super::way_back::{LaterDecisions, gains, keep_closed};
 use super::{RoomHead, message};
 use crate::config::{FIELDS, RoomConfig};
 use crate::features::admin::ITEMS_MAX;
@@ -16,12 +17,17 @@ use crate::{Affiliation, Context, Entry, Outcome, Room};
 /// The maximum size of the items in one request, so that they fit into a log entry.
 const ITEMS_BYTES_MAX: usize = 256 * 1024;
 
+/// The description of a room until its import has set the real options. It tells such a room from one that an admin has closed.
+const UNFINISHED: &str = "This room is being imported.";
+
 /// A room's file, as far as this service accepts it.
 pub struct ImportPlan {
     /// What has no equivalent or was changed, and why.
     pub losses: Vec<String>,
     /// Why the room stays hidden and members-only.
     pub dangers: Vec<String>,
+    /// What the file has, but a later decision contradicts.
+    pub held_back: Vec<String>,
     config: RoomConfig,
     feature_level: u32,
     target: RoomHead,
@@ -34,10 +40,18 @@ struct Trial<'a> {
 
 impl ImportPlan {
     /// The error says why no such room can exist here.
-    pub fn of(file: &RoomHead, context: &Context) -> Result<ImportPlan, String> {
-        let Translation { config, losses, dangers } =
-            translate(&file.form, &context.service).map_err(|error| error.to_string())?;
-        let mut plan = ImportPlan { losses, dangers, config, feature_level: context.service.feature_level, target: file.clone() };
+    pub fn of(file: &RoomHead, later: LaterDecisions, context: &Context) -> Result<ImportPlan, String> {
+        let translated = |head: &RoomHead| translate(&head.form, &context.service).map_err(|error| error.to_string());
+        let Translation { mut config, losses, dangers } = translated(file)?;
+
+        let mut held_back = Vec::new();
+        let file = &RoomHead { items: later.items(file, &mut held_back), ..file.clone() };
+        if let Some(present) = later.present {
+            keep_closed(&mut config, &translated(present)?.config, &context.service, &mut held_back);
+        }
+
+        let feature_level = context.service.feature_level;
+        let mut plan = ImportPlan { losses, dangers, held_back, config, feature_level, target: file.clone() };
 
         let mut trial = Trial { room: Room::absent(file.jid.clone()), context };
         trial.ask(&plan.creation())?;
@@ -70,7 +84,17 @@ impl ImportPlan {
 
     /// Creates the room so that nobody can enter it.
     pub fn creation(&self) -> ServiceRequest {
-        ServiceRequest::BeginImport(self.options(&closed(&self.config)))
+        ServiceRequest::BeginImport(self.options(&RoomConfig { description: UNFINISHED.to_owned(), ..closed(&self.config) }))
+    }
+
+    /// Whether an import has given `present` its options.
+    pub fn is_finished(present: &RoomHead, context: &Context) -> bool {
+        !translate(&present.form, &context.service).is_ok_and(|form| form.config.description == UNFINISHED)
+    }
+
+    /// Who gets more rights than `present` gives.
+    pub fn gains(&self, present: Option<&RoomHead>) -> Vec<String> {
+        gains(present.map_or(&[], |head| &head.items), &self.target.items)
     }
 
     /// The requests that make `present` equal to the file. The form comes last, so the room is never open without its bans.

@@ -1,6 +1,6 @@
 //! The service imports a room of another server.
 
-use conclave_muc::moving::{ImportPlan, RoomHead};
+use conclave_muc::moving::{ImportPlan, LaterDecisions, RoomHead};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_muc::{Context, RoomConfig};
 use conclave_xmpp::stanza_text;
@@ -18,7 +18,7 @@ fn plan(stage: &Stage, fields: &str, items: &str) -> ImportPlan {
         .collect();
     let elements = stanza_text::elements(format!("<x xmlns='jabber:x:data' type='form'>{fields}</x>{items}").as_bytes()).unwrap();
     let head = RoomHead::of(stage.room.jid().clone(), elements).unwrap();
-    ImportPlan::of(&head, &Context::outside_a_cluster(stage.service.clone().into(), stage.now)).unwrap()
+    ImportPlan::of(&head, LaterDecisions::NONE, &Context::outside_a_cluster(stage.service.clone().into(), stage.now)).unwrap()
 }
 
 /// Returns the remarks.

@@ -41,6 +41,10 @@ impl AccountStore {
             error => error,
         })?;
 
+        if !found.is_suspended {
+            self.note_suspension(jid, Some("its devices were locked out".to_owned())).await;
+        }
+
         let link = self.meta().open_invitation(&digest, reset.created).ok().map(|reset| self.links_of(reset, &token));
         let id = link.as_ref().map(|link| link.id.to_string());
         info!(name: "account_locked_out", account = %jid, %actor, id, "all devices locked out");

@@ -5,14 +5,17 @@ use std::time::Duration;
 
 use conclave_accounts::{Account, AccountRefusal, Source};
 use conclave_cluster::meta::{FirstLogin, Meta, MetaRefusal, MetaRequest, UnixSeconds};
-use conclave_logins::{Directory, Issuer, Sources, is_jwt};
-use conclave_xmpp::BareJid;
+use conclave_logins::{Claim, Directory, Issuer, Sources, is_jwt};
+use conclave_xmpp::{BareJid, Feature};
 use tracing::{debug, info, warn};
 
 use super::directory_names::DirectoryNames;
 use super::first_logins::FirstLogins;
+use super::last_logins::LastLogins;
+use super::source_health::{LoginProbe, SourceHealth};
 use super::{AccountError, AccountStore};
 use crate::locks::Locked;
+use crate::planted::{self, Bug};
 use crate::tasks;
 use crate::telemetry::alarms::Alarm;
 use crate::telemetry::dependencies::Dependency;
@@ -20,7 +23,7 @@ use crate::telemetry::logging::Seldom;
 use crate::telemetry::metrics::Metrics;
 use crate::ticks;
 
-pub use conclave_logins::LoginError;
+pub use conclave_logins::{LoginError, NameHolder};
 
 pub struct OutsideLogins {
     sources: Sources,
@@ -30,8 +33,11 @@ pub struct OutsideLogins {
     names: DirectoryNames,
     refused: Seldom<String>,
     unavailable: Seldom<String>,
-    /// Why the node does not believe the directory about who has left.
-    doubt: Mutex<Option<String>>,
+    last_logins: LastLogins,
+    directory_health: SourceHealth,
+    issuer_health: SourceHealth,
+    /// What the last round of the directory has left undone.
+    trouble: Mutex<Option<String>>,
 }
 
 /// What a client shows. It has no `Debug`, because it holds a secret.
@@ -57,10 +63,21 @@ impl OutsideLogins {
         if let (true, Err(cause)) = (sources.directory.is_some() || sources.issuer.is_some(), accounts.check_level()) {
             warn!("logins by LDAP and by tokens are off: {cause}");
         }
-        let (refused, unavailable, doubt) = Default::default();
-        let first_logins = FirstLogins::start(accounts.clone());
-        let names = DirectoryNames::start(accounts.clone());
-        let logins = Arc::new(OutsideLogins { sources, accounts, metrics, first_logins, names, refused, unavailable, doubt });
+
+        let logins = Arc::new(OutsideLogins {
+            first_logins: FirstLogins::start(accounts.clone()),
+            names: DirectoryNames::start(accounts.clone()),
+            last_logins: LastLogins::start(accounts.clone()),
+            sources,
+            accounts,
+            metrics,
+            refused: Seldom::default(),
+            unavailable: Seldom::default(),
+            directory_health: SourceHealth::default(),
+            issuer_health: SourceHealth::default(),
+            trouble: Mutex::default(),
+        });
+
         let probing = logins.clone();
         tasks::spawn(async move {
             for finding in probing.sources.probe().await {
@@ -77,21 +94,34 @@ impl OutsideLogins {
     pub async fn probe_directory(&self) -> Result<(), String> {
         let Some(directory) = self.directory() else { return Ok(()) };
         let checked = directory.check().await;
+        self.directory_health.note(checked.is_err());
         checked.map_err(|cause| format!("logins by LDAP fail: {cause}; check the directory and the `ldap_` settings"))?;
 
-        self.doubt.locked().clone().map_or(Ok(()), Err)
+        self.trouble.locked().clone().map_or(Ok(()), Err)
     }
 
     /// The text becomes that of the directory's alarm.
-    pub(crate) fn set_doubt(&self, text: Option<String>) {
-        *self.doubt.locked() = text;
+    pub(crate) fn set_trouble(&self, text: Option<String>) {
+        *self.trouble.locked() = text;
     }
 
     /// Probes the issuer, if there is one. The error is the text of its alarm.
     pub async fn probe_issuer(&self) -> Result<(), String> {
         let Some(issuer) = self.issuer() else { return Ok(()) };
         let checked = issuer.check().await;
+        self.issuer_health.note(checked.is_err());
         checked.map_err(|cause| format!("the issuer of tokens fails: {cause}; check the issuer and the `token_` settings"))
+    }
+
+    pub fn login_probe(&self) -> LoginProbe {
+        let directory = self.directory().map(|_| self.directory_health.verdict());
+        let issuer = self.issuer().map(|_| self.issuer_health.verdict());
+        directory.max(issuer).unwrap_or(LoginProbe::Good)
+    }
+
+    /// Notes a login of any source, for the operators.
+    pub fn note_login(&self, account: &BareJid) {
+        self.last_logins.note(account);
     }
 
     pub fn has_ldap(&self) -> bool {
@@ -121,13 +151,40 @@ impl OutsideLogins {
         verdict.inspect_err(|error| self.note(error))
     }
 
-    /// Whether the directory has a person of this name. An issuer of tokens cannot be asked that.
-    pub async fn is_in_directory(&self, account: &BareJid) -> Result<bool, LoginError> {
-        let Some(directory) = &self.sources.directory else { return Ok(false) };
-        Box::pin(directory.has_name(account)).await.inspect_err(|error| {
+    /// Who has this name in the directory; nobody without one. An issuer of tokens cannot be asked that.
+    pub async fn holder_of(&self, account: &BareJid) -> Result<NameHolder, LoginError> {
+        let Some(directory) = &self.sources.directory else { return Ok(NameHolder::Nobody) };
+        if planted::is(Bug::LocalBesideDirectory) {
+            return Ok(NameHolder::Nobody);
+        }
+
+        Box::pin(directory.holder_of(account)).await.inspect_err(|error| {
             self.count(Dependency::Ldap, error);
             self.note(error);
         })
+    }
+
+    pub async fn is_in_directory(&self, account: &BareJid) -> Result<bool, LoginError> {
+        Ok(self.holder_of(account).await? != NameHolder::Nobody)
+    }
+
+    /// Binds an account of a file to the present holder of its name. Without one, nobody may get the account's data.
+    pub async fn bind_imported(&self, jid: &BareJid, account: &mut Account) -> Result<(), LoginError> {
+        // An earlier import has found nobody. Whoever has the name now came later.
+        let is_open = account.source.is_unbound_ldap() && !account.has_left_source;
+        if !is_open || !self.has_ldap() || planted::is(Bug::ImportUnbound) {
+            return Ok(());
+        }
+
+        match self.holder_of(jid).await? {
+            NameHolder::Entry(subject) => account.source = Source::Ldap(subject),
+            NameHolder::Unclear(cause) => return Err(LoginError::Refused(cause)),
+            NameHolder::Nobody => {
+                account.is_suspended = true;
+                account.has_left_source = self.accounts.meta().has(Feature::Identities);
+            }
+        }
+        Ok(())
     }
 
     /// A stored password never leaves the node, no password goes to the issuer, and no JWT goes to the directory.
@@ -152,7 +209,9 @@ impl OutsideLogins {
 
     async fn by_directory(&self, directory: &Directory, jid: &BareJid, password: &str) -> Result<Verified, LoginError> {
         let jid = self.accounts.account(jid.as_str()).map_err(failure)?;
-        let person = directory.verify(&jid, password).await.inspect_err(|error| self.count(Dependency::Ldap, error))?;
+        let source = self.accounts.holder(&jid).map(|account| account.source).unwrap_or_default();
+        let claim = Claim { account: &jid, subject: source.subject(), password, now: ticks::unix_seconds().0 };
+        let person = directory.verify(claim).await.inspect_err(|error| self.count(Dependency::Ldap, error))?;
         let account = self.admit(&jid, Source::Ldap(person.subject), None).await?;
 
         if let Some(name) = &person.full_name {
@@ -173,11 +232,14 @@ impl OutsideLogins {
                 "the token's name is unusable: {cause}; check `token_name_claim` and `token_name_domain`"
             ))
         };
-        let jid = self.accounts.account(&bearer.name).map_err(unusable)?;
+        // After a rename at the issuer, the person keeps the account.
+        let source = Source::Token(bearer.subject);
+        let own = claimed.filter(|claimed| self.accounts.get(claimed).is_some_and(|account| account.source == source));
+        let jid = own.cloned().map_or_else(|| self.accounts.account(&bearer.name), Ok).map_err(unusable)?;
         if claimed.is_some_and(|claimed| *claimed != jid) {
             return Err(LoginError::Refused(format!("the token is for {jid}, but the client names another account")));
         }
-        let account = self.admit(&jid, Source::Token(bearer.subject), bearer.issued.map(UnixSeconds)).await?;
+        let account = self.admit(&jid, source, bearer.issued.map(UnixSeconds)).await?;
         Ok(Verified { jid, account, valid_for: bearer.valid_for })
     }
 
@@ -258,7 +320,9 @@ fn failure(error: AccountError) -> LoginError {
         AccountError::Unreachable(_) | AccountError::Refused(AccountRefusal::BeingDeleted(_)) => {
             LoginError::TryLater(error.to_string())
         }
-        AccountError::Refused(AccountRefusal::Deleted(_) | AccountRefusal::InTrash(_)) => LoginError::Disabled(error.to_string()),
+        AccountError::Refused(AccountRefusal::Deleted(_) | AccountRefusal::InTrash(_) | AccountRefusal::Used(_)) => {
+            LoginError::Disabled(error.to_string())
+        }
         AccountError::Refused(AccountRefusal::OtherSource(jid)) => {
             LoginError::Refused(format!("{jid} has another source or subject; `conclave user source` shows and changes them"))
         }

@@ -2,6 +2,7 @@
 
 mod gray;
 mod health;
+mod logins;
 mod moves;
 mod objections;
 mod replicas;
@@ -12,6 +13,7 @@ pub mod units;
 mod view;
 mod warnings;
 
+use conclave_node::accounts::source_health::LoginProbe;
 use conclave_node::sessions::gateway_state::GatewayStatus;
 use conclave_node::shards::inventory::NodeInventory;
 use conclave_node::telemetry::about::NodeEvent;
@@ -244,6 +246,14 @@ pub struct NodeFigures {
     #[serde(default, skip_serializing)]
     #[schemars(skip)]
     pub has_only_own_users: bool,
+    /// A digest of each setting that decides who may log in. Empty if the node's version reports none.
+    #[serde(default, skip_serializing)]
+    #[schemars(skip)]
+    pub login_settings: std::collections::BTreeMap<String, String>,
+    /// Whether the node's directory and issuer let people log in. `None` if its version does not tell.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
+    pub login_probe: Option<LoginProbe>,
     /// `None` unless the node is the gateway.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(skip)]

@@ -12,6 +12,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, UNIX_EPOCH};
 
 use conclave_node::Node;
+use conclave_node::accounts::source_health::{self, LoginProbe};
 use conclave_node::locks::Locked;
 use conclave_node::sessions::gateway_state::GatewayStatus;
 use conclave_node::shards::probes::Probes;
@@ -217,9 +218,29 @@ impl NodeFigures {
             alarms: node.metrics.alarms.raised(),
             is_adopting: !node.shutdown.is_cancelled() && node.hub.peers.standby.is_adopting(),
             has_only_own_users: !open_rooms::admits_strangers(node),
+            login_settings: source_health::setting_digests(&node.settings),
+            login_probe: Some(node.outside.login_probe()),
             gateway: node.hub.gateway.status.locked().clone(),
             score: ScoreFigures::of(&node.cluster.score_verdict()),
         }
+    }
+}
+
+fn encode_probe(probe: Option<LoginProbe>) -> wire::LoginProbe {
+    match probe {
+        None => wire::LoginProbe::Unspecified,
+        Some(LoginProbe::Good) => wire::LoginProbe::Good,
+        Some(LoginProbe::Pending) => wire::LoginProbe::Pending,
+        Some(LoginProbe::Failed) => wire::LoginProbe::Failed,
+    }
+}
+
+fn decode_probe(probe: i32) -> Option<LoginProbe> {
+    match wire::LoginProbe::try_from(probe).ok()? {
+        wire::LoginProbe::Unspecified => None,
+        wire::LoginProbe::Good => Some(LoginProbe::Good),
+        wire::LoginProbe::Pending => Some(LoginProbe::Pending),
+        wire::LoginProbe::Failed => Some(LoginProbe::Failed),
     }
 }
 
@@ -246,6 +267,8 @@ impl From<NodeFigures> for wire::Figures {
             alarms: figures.alarms.into_iter().collect(),
             is_adopting: figures.is_adopting,
             has_only_own_users: figures.has_only_own_users,
+            login_settings: figures.login_settings.into_iter().collect(),
+            login_probe: encode_probe(figures.login_probe).into(),
             gateway: figures.gateway.map(|GatewayStatus { is_taking_over, warnings }| wire::Gateway { is_taking_over, warnings }),
             score: figures.score.map(|ScoreFigures { value, bad_links, held_down, are_all_links_late }| wire::Score {
                 value,
@@ -280,6 +303,8 @@ impl From<wire::Figures> for NodeFigures {
             alarms: figures.alarms.into_iter().collect(),
             is_adopting: figures.is_adopting,
             has_only_own_users: figures.has_only_own_users,
+            login_settings: figures.login_settings.into_iter().collect(),
+            login_probe: decode_probe(figures.login_probe),
             gateway: figures.gateway.map(|wire::Gateway { is_taking_over, warnings }| GatewayStatus { is_taking_over, warnings }),
             score: figures.score.map(|wire::Score { value, bad_links, held_down, are_all_links_late }| ScoreFigures {
                 value,

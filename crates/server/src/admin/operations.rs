@@ -28,6 +28,7 @@ pub mod message_moves;
 pub mod messages;
 pub mod mutes;
 pub mod names;
+mod new_accounts;
 pub mod occupants;
 pub mod purge;
 mod refusals;
@@ -183,7 +184,6 @@ protocol::requests! {
     "import_terms": room_moves::GetImportTerms => room_moves::ImportTerms as "import_terms";
     "import_account": account_moves::ImportAccount => account_moves::AccountImport as "account_import";
     "import_direct_messages": message_moves::ImportDirectMessages => message_moves::DirectImport as "direct_import";
-    "look_up_name": account_moves::LookUpName => account_moves::NameLookedUp as "name_looked_up";
     "export_account": account_moves::ExportAccount => Exported as "exported", max LARGE_BYTES_MAX;
     "find_unused_imports": account_moves::FindUnusedImports => account_moves::UnusedImports as "unused_imports";
     "import_room": room_moves::ImportRoom => room_moves::RoomImport as "room_import";

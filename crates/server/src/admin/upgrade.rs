@@ -2,10 +2,13 @@
 
 use conclave_cluster::meta::{Meta, MetaRequest, SITE_ONLY_ROOMS};
 use conclave_node::Node;
-use conclave_xmpp::Feature;
+use conclave_xmpp::{BareJid, Feature};
 
 use super::cluster::Upgraded;
 use super::cluster_of_node::{ask, own_view};
+
+/// How many people with several accounts an upgrade names. They fit into its response.
+const SHARED_SUBJECTS_MAX: usize = 100;
 
 pub(super) async fn raise_level(node: &Node) -> Result<Upgraded, String> {
     let before = node.cluster.meta().borrow().clone();
@@ -17,7 +20,10 @@ pub(super) async fn raise_level(node: &Node) -> Result<Upgraded, String> {
     let closes_rooms = may_close && may_close_rooms(node).await;
     ask(node, MetaRequest::RaiseFeatureLevel { to, undo_hours: node.settings.limits.undo_hours, closes_rooms }).await?;
 
-    let notes = Vec::from_iter(may_close.then(|| note_on_rooms(closes_rooms)));
+    let mut notes = Vec::from_iter(may_close.then(|| note_on_rooms(closes_rooms)));
+    if brings_defaults {
+        notes.extend(before.accounts().sharing_a_subject().take(SHARED_SUBJECTS_MAX).map(note_on_subject));
+    }
     Ok(Upgraded { from, to, notes })
 }
 
@@ -34,6 +40,11 @@ async fn may_close_rooms(node: &Node) -> bool {
     let status = own_view(node).await;
     let mut members = status.nodes.iter().filter(|line| line.is_member());
     members.all(|line| line.figures.as_ref().is_some_and(|figures| figures.has_only_own_users))
+}
+
+fn note_on_subject(accounts: &[BareJid]) -> String {
+    let accounts = Vec::from_iter(accounts.iter().map(|account| account.as_str())).join(" and ");
+    format!("{accounts} belong to one person, who can log in to each; a suspension or a ban holds only for the one that it names")
 }
 
 fn note_on_rooms(are_closed: bool) -> String {

@@ -41,7 +41,7 @@ pub enum GroupCommand {
     /// Give the members an existing room; it must be persistent, members-only and without a password
     Attach(GroupAttach),
     /// Take a room from the members; the room stays
-    Detach(GroupAttach),
+    Detach(GroupDetach),
     /// Delete a group, which waits in the trash; its accounts and rooms stay
     Del(GroupDelete),
 }
@@ -55,7 +55,7 @@ pub fn run(args: &GroupArgs) -> Result<String, CliError> {
         GroupCommand::Add(request) => ask(&request, args),
         GroupCommand::Remove(request) => ask(&request, args),
         GroupCommand::Attach(request) => ask(&request, args),
-        GroupCommand::Detach(request) => ask(&GroupDetach(request), args),
+        GroupCommand::Detach(request) => ask(&request, args),
         GroupCommand::Del(request) => ask(&request, args),
     }
 }
@@ -90,12 +90,13 @@ fn ask(request: &impl SocketRequest<Output = GroupShown>, args: &GroupArgs) -> R
 }
 
 /// As in `Sales (id 1): 2 members, contacts; rooms: sales@conference.example.org`.
-fn summary(GroupLine { id, name, contacts, ldap, member_count, rooms }: &GroupLine) -> String {
+fn summary(GroupLine { id, name, contacts, ldap, ldap_filter, member_count, rooms }: &GroupLine) -> String {
     let members = if *member_count == 1 { "member" } else { "members" };
     let contacts = if *contacts { "contacts" } else { "no contacts" };
     let ldap = if *ldap { ", takes new LDAP accounts" } else { "" };
+    let filter = ldap_filter.as_ref().map(|filter| format!(", follows {filter}")).unwrap_or_default();
     let rooms = if rooms.is_empty() { "none".to_owned() } else { rooms.join(", ") };
-    format!("{name} (id {id}): {member_count} {members}, {contacts}{ldap}; rooms: {rooms}")
+    format!("{name} (id {id}): {member_count} {members}, {contacts}{ldap}{filter}; rooms: {rooms}")
 }
 
 /// Where the shards differ from what the operator may expect.

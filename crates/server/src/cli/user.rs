@@ -5,6 +5,7 @@ mod conversations;
 mod invitations;
 mod link_file;
 mod links;
+mod list;
 mod names;
 mod spreadsheet;
 #[cfg(test)]
@@ -18,18 +19,15 @@ use clap::{Args, Subcommand};
 use conclave_config::Need;
 
 use crate::admin::call::{CliError, connect, obtain};
-use crate::admin::client::AdminClient;
-use crate::admin::operations::accounts::{
-    UserAdd, UserCheck, UserExport, UserList, UserPasswd, UserPassword, UserRooms, WhichAccount,
-};
+use crate::admin::operations::accounts::{UserAdd, UserCheck, UserExport, UserPasswd, UserPassword, UserRooms, WhichAccount};
 use crate::admin::operations::conversations::UserConversations;
 use crate::admin::operations::deletions::{AccountChanged, UserDel};
 use crate::admin::operations::lockouts::UserLockout;
 use crate::admin::operations::logins::{SourceKind, UserSetSource, UserSource};
 use crate::admin::operations::names::UserNames;
-use crate::admin::operations::suspensions::{UserLines, UserSuspend, UserUnsuspend};
-use crate::admin::{Done, Exported, Page, SocketRequest};
-use crate::args::{AsJson, ListArgs, NodeArgs, WhichNode, WithJson};
+use crate::admin::operations::suspensions::{UserSuspend, UserUnsuspend};
+use crate::admin::{Done, Exported, SocketRequest};
+use crate::args::{AsJson, NodeArgs, WhichNode, WithJson};
 use crate::cli::moving::user_import::{self, UserImport};
 use crate::cli::{effect, first_line, listing, trash};
 use crate::complaint::complain;
@@ -40,7 +38,7 @@ const PASSWORD_VARIABLE: &str = "CONCLAVE_PASSWORD";
 #[derive(Subcommand, Debug)]
 pub enum UserCommand {
     /// Create an account. This erases a deleted account of that name; a terminal first offers to bring that back
-    Add(WithPassword),
+    Add(NewAccount),
     /// Create the accounts of a CSV file. Existing accounts stay as they are. Exits with 1 if a row is refused
     Import(UserImport),
     /// Change the password of an account, and end its sessions
@@ -50,13 +48,13 @@ pub enum UserCommand {
     /// Delete an account and close its sessions. It waits in the trash
     Del(UserDel),
     /// List all accounts, one per line
-    List(ListArgs),
+    List(list::UserListArgs),
     /// Show or set the full name of an account, which its groups' members see
     Name(WithJson<names::NameArgs>),
     /// List the accounts that have a full name
     Names(WithJson<UserNames>),
     /// Close the sessions of an account and refuse its logins. Its data and affiliations stay
-    Suspend(WhichAccount),
+    Suspend(UserSuspend),
     /// Let a suspended account log in again
     Unsuspend(WhichAccount),
     /// Check the password of an account. Exits with 0 if it matches, otherwise with 1
@@ -90,7 +88,7 @@ pub struct WithSource {
     pub name: String,
     /// The new source. A change removes the stored password; ldap and token create the account if needed
     pub source: Option<SourceKind>,
-    /// The id of the person's LDAP entry, or the claim `sub` [default: that of the next login]
+    /// The id of the person's LDAP entry, or the claim `sub` [default: that of the entry with this name, or of the next token]
     #[arg(long, value_name = "ID", requires = "source")]
     pub subject: Option<String>,
 }
@@ -102,6 +100,15 @@ pub struct WithPassword {
     /// Read the password from the first line of this file (- for standard input)
     #[arg(long, value_name = "FILE")]
     pub password_file: Option<PathBuf>,
+}
+
+#[derive(Args, Debug)]
+pub struct NewAccount {
+    #[command(flatten)]
+    pub account: WithPassword,
+    /// Create a local account even if the LDAP directory has this name, or does not answer
+    #[arg(long)]
+    pub local: bool,
 }
 
 #[derive(Args, Debug)]
@@ -120,9 +127,12 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<UserCommand>, out: &mut impl Wr
     // connection, because it could time out while the user types.
     drop(connect(node)?);
     let text = match command {
-        UserCommand::Add(account) => match trash::offer_undo_of_account(node, &account.name)? {
+        UserCommand::Add(NewAccount { account, local }) => match trash::offer_undo_of_account(node, &account.name)? {
             Some(undone) => undone,
-            None => with_notes(obtain(node, &UserAdd(account.read(Typed::Twice)?))?, "added"),
+            None => {
+                let UserPassword { name, password } = account.read(Typed::Twice)?;
+                with_notes(obtain(node, &UserAdd { name, password, local: *local })?, "added")
+            }
         },
         UserCommand::Passwd(NewPassword { account, keep_sessions }) => {
             let UserPassword { name, password } = account.read(Typed::Twice)?;
@@ -130,13 +140,9 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<UserCommand>, out: &mut impl Wr
         }
         UserCommand::Admin(asked) => admins::run(asked, node)?,
         UserCommand::Del(request) => with_notes(obtain(node, request)?, "deleted"),
-        UserCommand::Suspend(request) => change(&UserSuspend(request.clone()), "suspended", node)?,
+        UserCommand::Suspend(request) => change(request, "suspended", node)?,
         UserCommand::Unsuspend(request) => change(&UserUnsuspend(request.clone()), "can log in again", node)?,
-        UserCommand::List(ListArgs { prefix, form }) if form.json => {
-            let request = |after| UserLines(UserList { after, prefix: prefix.clone(), or_name: None });
-            listing::json(&listing::all(node, request)?)?
-        }
-        UserCommand::List(asked) => return list(&mut connect(node)?, asked, out),
+        UserCommand::List(asked) => return list::run(asked, node, out),
         UserCommand::Import(asked) => return user_import::run(asked, node, out),
         UserCommand::Export(request) => return export(request.clone(), node, out),
         UserCommand::Check(account) => check(account.read(Typed::Once)?, node)?,
@@ -194,26 +200,18 @@ fn source(WithJson { request, form }: &WithJson<WithSource>, node: &WhichNode) -
     if form.json {
         return listing::json(&shown);
     }
-    let subject = shown.subject.map_or("; the next login sets the subject".to_owned(), |subject| format!(", subject {subject}"));
+    let subject = match (shown.subject, shown.has_left) {
+        (Some(subject), false) => format!(", subject {subject}"),
+        (Some(subject), true) => format!(", subject {subject}; has left the directory"),
+        (None, false) => "; the next login sets the subject".to_owned(),
+        (None, true) => "; the directory lacked the name, so nobody can log in until you set the source again".to_owned(),
+    };
     let source = match shown.source {
         SourceKind::Password => "password; `conclave user passwd` sets it".to_owned(),
         SourceKind::Ldap => format!("ldap{subject}"),
         SourceKind::Token => format!("token{subject}{}", shown.issuer.map(|issuer| format!(" of {issuer}")).unwrap_or_default()),
     };
-    Ok(escaped(&format!("{}: {source}", shown.account)) + "\n")
-}
-
-/// Lists all accounts. Prints each page of the list as soon as it arrives.
-fn list(client: &mut AdminClient, asked: &ListArgs, out: &mut impl Write) -> Result<(), CliError> {
-    let mut after = None;
-    loop {
-        let Page { rows: accounts, more } = client.obtain(&UserList { after, prefix: asked.prefix.clone(), or_name: None })?;
-        accounts.iter().try_for_each(|account| writeln!(out, "{}", escaped(account))).map_err(CliError::Output)?;
-        if !more {
-            return Ok(());
-        }
-        after = accounts.last().cloned();
-    }
+    Ok(effect::line(&format!("{}: {source}", shown.account), &shown.effect))
 }
 
 /// Writes each page as soon as it arrives. After a failure the document lacks its end, so no parser takes it for complete.

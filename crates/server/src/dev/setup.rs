@@ -13,7 +13,7 @@ use super::members::NodeLayout;
 use super::{ACCOUNTS, ADMIN, DOMAIN, DevError, PASSWORD};
 use crate::admin::client::AdminClient;
 use crate::admin::cluster::{ClusterStatus, GroupLine};
-use crate::admin::operations::accounts::{UserList, UserPassword};
+use crate::admin::operations::accounts::{UserAdd, UserList};
 use crate::admin::operations::admins::GrantAdmin;
 use crate::admin::operations::cluster::GetClusterStatus;
 use crate::admin::operations::deletions::UserAddNew;
@@ -67,7 +67,7 @@ pub(super) async fn prepare_accounts(places: &[NodeLayout], dev: &DevArgs) -> Re
 }
 
 fn grant_console(dir: &Path) -> Result<(), DevError> {
-    let grant = GrantAdmin { name: ADMIN.to_owned(), password: None, keeps_password: true };
+    let grant = GrantAdmin { name: ADMIN.to_owned(), password: None, keeps_password: true, local: true };
     match ask_leader(dir, &grant, Instant::now() + COMPLETE_MAX)? {
         Err(Refusal::Refused { reason: Reason::Unavailable, text }) => Err(DevError::Account(text)),
         // The cluster of an older directory refuses the flag until it is upgraded.
@@ -76,7 +76,7 @@ fn grant_console(dir: &Path) -> Result<(), DevError> {
 }
 
 fn add(dir: &Path, name: &str, password: &str, until: Instant) -> Result<(), DevError> {
-    match ask_leader(dir, &UserAddNew(UserPassword { name: name.to_owned(), password: password.to_owned() }), until)? {
+    match ask_leader(dir, &UserAddNew(UserAdd { name: name.to_owned(), password: password.to_owned(), local: true }), until)? {
         Ok(_) | Err(Refusal::Refused { reason: Reason::Exists, .. }) => Ok(()),
         Err(refusal) => Err(DevError::Account(refusal.to_string())),
     }

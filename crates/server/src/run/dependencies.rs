@@ -5,14 +5,12 @@ use std::sync::Arc;
 
 use conclave_node::Node;
 use conclave_node::locks::Locked;
-use conclave_node::node::directory_leavers;
+use conclave_node::node::directory_rounds;
 use conclave_node::telemetry::dependencies::{Dependency, Occasion, watch};
 use conclave_streams::peers::Transport;
-use conclave_xmpp::BareJid;
 use tokio::task::spawn_blocking;
 
 use super::{data_directory, relays};
-use crate::admin::changes;
 use crate::backend::{Backend, alarms};
 
 /// Returns when the node ends.
@@ -23,7 +21,7 @@ pub(super) async fn watch_all(node: Arc<Node>, transport: Arc<Transport>, backen
             watch(metrics(), Dependency::DataDirectory, |occasion| probe_data_directory(node.clone(), occasion)),
             watch(metrics(), Dependency::Bucket, |occasion| node.transfers.files.probe_bucket(occasion)),
             watch(metrics(), Dependency::Ldap, |_| node.outside.probe_directory()),
-            directory_leavers::watch(&node, |account| record_leaver(&node, account)),
+            directory_rounds::watch(&node),
             watch(metrics(), Dependency::Issuer, |_| node.outside.probe_issuer()),
             watch(metrics(), Dependency::Push, |_| ready(node.metrics.push_services.locked().check())),
             watch(metrics(), Dependency::Host, |_| ready(transport.probe_host())),
@@ -33,10 +31,6 @@ pub(super) async fn watch_all(node: Arc<Node>, transport: Arc<Transport>, backen
         )
     };
     node.ended.run_until_cancelled(watching).await;
-}
-
-async fn record_leaver(node: &Node, account: BareJid) {
-    changes::record(node, &format!("end the logins of the account {:?}, which has left the directory", account.as_str()));
 }
 
 /// Only the folder of the uploads needs a trial write. A failed write anywhere else ends the node.

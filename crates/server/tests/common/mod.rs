@@ -233,6 +233,18 @@ impl RawClient {
         self.until(what)
     }
 
+    /// Like `ask`; `None` if the connection ends first.
+    #[track_caller]
+    pub fn try_ask(&mut self, text: &str, what: &str) -> Option<String> {
+        self.send(text);
+        let start = Instant::now();
+        while !self.received.contains(what) {
+            assert!(start.elapsed() < LIMIT, "\"{what}\" did not come, but: {}", self.received);
+            self.read().then_some(())?;
+        }
+        Some(self.until(what))
+    }
+
     /// Reads to the end of the connection.
     #[track_caller]
     pub fn rest(&mut self) -> String {

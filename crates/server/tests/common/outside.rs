@@ -27,7 +27,7 @@ impl Site {
         let node = CONCLAVE.serve(dir, &format!("{WITHOUT_TLS}{settings}\n{usual}"));
         let site = Site { c2s: node.status().addresses.c2s[0], node };
         if is_new {
-            site.user("add local").success();
+            site.user("add local --local").success();
         }
         site
     }

@@ -69,7 +69,7 @@ impl World {
             "domain = '{domain}'\nshards = 2\nc2s = ['127.0.0.1:0']\nc2s_tls = []\nplain_without_tls = 'loopback'\n\
              peer_listen = '127.0.0.1:0'\ncertificate = 'cert.pem'\nkey = 'key.pem'\nlog = 'info,conclave_streams::peers=debug'\n\
              s2s = ['127.0.0.1:0']\ns2s_tls = ['127.0.0.1:0']\ns2s_ca_file = 'ca.pem'\ns2s_name_servers = ['{}']\n\
-             limits.room_lock_seconds_max = 0\n{more}",
+             site_only_rooms = false\nlimits.room_lock_seconds_max = 0\n{more}",
             self.names.address
         );
         let node = CONCLAVE.serve(dir.path(), &settings);

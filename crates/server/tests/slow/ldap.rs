@@ -120,7 +120,9 @@ fn only_the_right_password_of_one_matching_entry_logs_in() {
         ("--ldap-ca-file", other.path().join("ca.pem").to_str().unwrap(), "invalid peer certificate"),
         ("--ldap-urls", &format!("ldaps://127.0.0.1:{}", slapd.ports[1]), "not valid for name"),
     ] {
-        let report = site.check(&[flag, value]).success();
+        let report = site.check(&[flag, value]);
+        let (is_passed, report) = report.outcome();
+        assert_eq!(is_passed, finding != "no entry matches", "{report}");
         assert!(report.contains(finding), "{flag} {value}: {report}");
     }
 }
@@ -149,6 +151,8 @@ fn chat_goes_on_without_the_directory_and_a_reused_name_inherits_nothing() {
     assert_eq!([site.plain("bob", PASSWORD), site.plain("ann", PASSWORD)], ["bob", REFUSED]);
     assert!(site.user("export ann").success().contains("The first Ann"));
     site.user("del ann --now").success();
+    assert_eq!(site.plain("ann", PASSWORD), "account-disabled");
+    site.user("source ann ldap").success();
     assert_eq!(site.plain("ann", PASSWORD), "ann");
     assert!(!site.user("export ann").success().contains("The first Ann"));
 }

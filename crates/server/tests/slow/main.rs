@@ -65,6 +65,7 @@ mod outside_logins;
 mod page;
 mod parked;
 mod peer_listeners;
+mod people;
 mod permissions;
 mod proxies;
 mod purges;

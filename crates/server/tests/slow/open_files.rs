@@ -5,7 +5,7 @@
 use std::net::{SocketAddr, TcpStream};
 
 use conclave_server::admin::client::AdminClient;
-use conclave_server::admin::operations::accounts::{UserAdd, UserPassword};
+use conclave_server::admin::operations::accounts::UserAdd;
 use conclave_testkit::{WITHOUT_TLS, net};
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
 
@@ -32,7 +32,7 @@ fn idle_connections_leave_descriptors_for_archives_commands_and_monitoring() {
     let add = |name: &str| {
         AdminClient::connect(&node.dir)
             .unwrap()
-            .obtain(&UserAdd(UserPassword { name: name.into(), password: "password".into() }))
+            .obtain(&UserAdd { name: name.into(), password: "password".into(), local: false })
             .unwrap();
     };
     let (status, api) = (node.status(), node.await_said("HTTP API on http://"));

@@ -133,8 +133,7 @@ fn open(dir: TempDir, nodes: &str) -> DevServer {
     // Only a node with a CA shows its certificate. This CA never answers, so it cannot replace a lost one.
     let ca = format!("https://{}/dir", own_address());
 
-    // `setup` writes this setting for a new machine. It must not close the rooms of an older cluster.
-    let mut environment = vec![("CONCLAVE_SITE_ONLY_ROOMS", "true")];
+    let mut environment = Vec::new();
     if dir.path().join(level_20::CERTIFICATE_STATUS).exists() {
         environment.extend([("CONCLAVE_ACME_DIRECTORY", ca.as_str()), ("CONCLAVE_ACME_LISTEN", "127.0.0.1:0")]);
     }
@@ -144,9 +143,10 @@ fn open(dir: TempDir, nodes: &str) -> DevServer {
 
 fn restore(backup: &Path, dir: &Path) -> Serving {
     CONCLAVE.command(&["backup", "restore"]).arg(backup).arg("--dir").arg(dir.join("data")).execute().success();
-    CONCLAVE.serve(dir, &format!("site_only_rooms = true\nwebsocket = ['127.0.0.1:0']\n{WITHOUT_TLS}"))
+    CONCLAVE.serve(dir, &format!("websocket = ['127.0.0.1:0']\n{WITHOUT_TLS}"))
 }
 
+/// The default must not close the rooms of an older cluster.
 fn check_stays_open(node: &Path) {
     let settings = CONCLAVE.run(node, &["settings", "list"]).success();
     assert!(settings.lines().any(|line| line.starts_with("site_only_rooms") && line.contains("false")), "{settings}");

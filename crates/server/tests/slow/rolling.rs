@@ -35,6 +35,21 @@ fn serve_restarts(cluster: &mut Cluster, until: &AtomicBool) -> Vec<usize> {
     restarted
 }
 
+/// Runs `cluster roll`. Returns the machines that it has restarted, too.
+pub fn roll(cluster: &mut Cluster) -> (Finished, Vec<usize>) {
+    let mut roll = cluster.admin(1).command("cluster roll");
+    roll.args(["--run", RESTART]).current_dir(cluster.root());
+
+    let done = AtomicBool::new(false);
+    let (rolled, restarted) = std::thread::scope(|scope| {
+        let restarts = scope.spawn(|| serve_restarts(cluster, &done));
+        let rolled = roll.output();
+        done.store(true, Ordering::Relaxed);
+        (rolled, restarts.join().unwrap())
+    });
+    (rolled.unwrap().into(), restarted)
+}
+
 fn lives(cluster: &Cluster) -> BTreeMap<u32, u32> {
     let status: ClusterStatus = serde_json::from_str(&cluster.run(1, "cluster status --json").success()).unwrap();
     status.nodes.iter().map(|node| (node.node, node.incarnation)).collect()
@@ -49,16 +64,8 @@ fn a_cluster_forms_is_restarted_node_by_node_and_stops() {
     let before = lives(&cluster);
     assert_eq!(before.len(), 3);
 
-    let mut roll = cluster.admin(1).command("cluster roll");
-    roll.args(["--run", RESTART]).current_dir(cluster.root());
-    let done = AtomicBool::new(false);
-    let (rolled, restarted) = std::thread::scope(|scope| {
-        let restarts = scope.spawn(|| serve_restarts(&mut cluster, &done));
-        let rolled = roll.output();
-        done.store(true, Ordering::Relaxed);
-        (rolled, restarts.join().unwrap())
-    });
-    let told = Finished::from(rolled.unwrap()).success();
+    let (rolled, restarted) = roll(&mut cluster);
+    let told = rolled.success();
     assert!(told.contains("all nodes are done"), "{told}");
     assert!(!told.contains("cluster remove") && !told.contains("conclave serve"), "a restart needs no advice: {told}");
     assert_eq!(restarted.len(), 3, "{told}");

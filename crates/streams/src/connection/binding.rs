@@ -34,6 +34,7 @@ impl Connection {
         if let Some(session) = &self.session {
             self.checked = None;
             session.handle().advance_login(self.login_version);
+            self.account.iter().for_each(|account| self.terms.outside.note_login(account));
             self.terms.hub.sessions.charge_to_address(session.handle(), LoginSource::of(self.client.peer()));
         }
     }

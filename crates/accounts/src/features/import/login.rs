@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use conclave_xmpp::sasl::Decoy;
-use conclave_xmpp::{BareJid, Credentials, Element, ns};
+use conclave_xmpp::{BareJid, Credentials, Element, Timestamp, ns};
 
 use crate::{Account, FullName, Source};
 
@@ -12,6 +12,30 @@ pub const NAMESPACE: &str = "urn:conclave:account:1";
 
 /// A subject has the URL of an issuer and an id. Every node keeps it in memory.
 const SUBJECT_BYTES_MAX: usize = 2048;
+
+/// Marks the file of an account that an operator has taken from a backup.
+#[derive(Clone, Copy)]
+pub struct Extraction {
+    /// When the operator has done that.
+    pub time: Timestamp,
+    /// The account's generation in the backup.
+    pub generation: u64,
+}
+
+impl Extraction {
+    /// Appends `<extracted/>` to the content of a `<user/>`.
+    pub fn write(self, xml: &mut String) {
+        let element = Element::new("extracted", NAMESPACE).with("time", &self.time.to_string());
+        element.with("generation", &self.generation.to_string()).write(xml, ns::PIE);
+    }
+
+    /// Reads what [`Extraction::write`] has put into `user`.
+    pub fn of(user: &Element) -> Option<Extraction> {
+        let element = user.child("extracted", NAMESPACE)?;
+        let time = Timestamp::parse(element.attribute("time")?)?;
+        Some(Extraction { time, generation: element.attribute("generation")?.parse().ok()? })
+    }
+}
 
 /// The elements that [`read`] takes. ejabberd stores the keys of one hash, and needs some also for an outside account.
 pub fn write(account: &Account, full_name: Option<&FullName>, for_ejabberd: bool) -> String {

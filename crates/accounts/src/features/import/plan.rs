@@ -14,9 +14,10 @@ use crate::features::{bad_request, jid_of, spellings};
 use crate::{AccountData, AccountDirectory, AccountIq, AccountStep, Circumstances, DataChange, Decision, Payloads, Serial};
 
 /// The children of `<user/>` that an import reads.
-const KNOWN: [(&str, &str); 11] = [
+const KNOWN: [(&str, &str); 12] = [
     ("scram-credentials", ns::PIE_SCRAM),
     ("login", login::NAMESPACE),
+    ("extracted", login::NAMESPACE),
     ("query", ns::ROSTER),
     ("presence", ns::CLIENT),
     ("presence", ns::PIE),

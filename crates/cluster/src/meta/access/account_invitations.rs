@@ -143,7 +143,8 @@ impl Meta {
             None if self.is_admin(account) || self.gets_reports(account) || is_held() => {
                 Err(AccountRefusal::Reserved(account.clone()))
             }
-            // The invitee must not learn of the trash.
+            // The invitee must learn neither of the trash nor of deletions.
+            None if self.used_name(account).is_some() => Err(AccountRefusal::Exists(account.clone())),
             _ if self.accounts().trashed(account).is_some() => Err(AccountRefusal::Exists(account.clone())),
             _ => self.check_target(account, invitation).map(|()| invitation),
         }

@@ -138,8 +138,8 @@ fn may_change_admins(request: &MetaRequest) -> bool {
     match request {
         MetaRequest::Console(_) => true,
         MetaRequest::AccountTrash(request) => request.may_change_admins,
-        // Only nodes ask for it.
-        MetaRequest::LogOutLeaver(_) => true,
+        // Only nodes ask for these.
+        MetaRequest::LogOutLeaver(_) | MetaRequest::BindAccounts(_) => true,
         // A first login by LDAP only sets the subject.
         MetaRequest::AdmitAll { .. } | MetaRequest::Account(AccountRequest::Admit(..)) => true,
         // Only the admin socket creates a reset for an admin.

@@ -21,7 +21,7 @@ impl Meta {
 
     pub(in crate::meta) fn decide_account(&self, request: &AccountRequest) -> Decided {
         self.check_level_of_account(request)?;
-        let change = self.accounts().decide(request, self.next_generation())?;
+        let mut change = self.accounts().decide(request, self.next_generation())?;
         let (AccountChange::Put(jid, _) | AccountChange::Delete(jid)) = &change else {
             return Ok((vec![MetaChange::Account(change)], MetaDone::Done));
         };
@@ -33,6 +33,15 @@ impl Meta {
                 return Err(AccountRefusal::Reserved(jid).into());
             }
         }
+        if let AccountChange::Put(_, new) = &mut change {
+            self.check_subject(&jid, &new.source)?;
+            if let AccountRequest::Admit(..) = request {
+                self.check_first_login(&jid, &new.source)?;
+            }
+            // The sessions of the former person end, as after a reset.
+            new.resets += u64::from(self.changes_hands(&jid, &new.source));
+        }
+
         let follows = match &change {
             AccountChange::Delete(_) => self.deletion(&jid, false),
             AccountChange::Put(_, new) if matches!(new.source, Source::Ldap(_)) && self.accounts().get(&jid).is_none() => {

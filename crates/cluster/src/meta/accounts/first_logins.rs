@@ -29,7 +29,7 @@ impl FirstLogin {
 impl Meta {
     pub(in crate::meta) fn admit_all(&self, logins: &[FirstLogin], now: UnixSeconds) -> Decided {
         self.check_level(Feature::BatchedLogins)?;
-        let mut changes = self.account_tables.token_deletions.expire(now);
+        let mut changes = self.expire_used_names(now);
 
         // Each login sees those before it, because two people may claim one name.
         let mut after = self.clone();

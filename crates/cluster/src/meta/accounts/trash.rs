@@ -104,7 +104,7 @@ impl Meta {
     fn erase_account(&self, jid: &BareJid, trashed: Trashed, now: Timestamp) -> Vec<MetaChange> {
         let mut changes = self.with_ended_links(jid, AccountChange::Delete(jid.clone()));
         changes.extend(self.deletion(jid, !trashed.erases_files));
-        changes.extend(self.note_token_deletion(jid, now.into()));
+        changes.extend(self.note_used_name(jid, now));
         changes
     }
 

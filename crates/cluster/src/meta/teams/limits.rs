@@ -14,11 +14,14 @@ pub(super) const TEAMS_MAX: usize = 500;
 /// The maximum length of a name, in characters. Each roster item repeats it.
 const NAME_CHARS_MAX: usize = 64;
 
+/// The maximum length of a team's LDAP filter, in bytes. Each search of a round repeats it.
+pub const FILTER_BYTES_MAX: usize = 2_048;
+
 /// The maximum number of rooms of a team. A client joins them all at each login.
 pub(super) const ROOMS_MAX: usize = 50;
 
-/// The maximum number of members who are contacts of each other. They make 39,800 roster items.
-const MEMBERS_WITH_CONTACTS_MAX: usize = 200;
+/// The maximum number of members who are contacts of each other. They make 249,500 roster items.
+const MEMBERS_WITH_CONTACTS_MAX: usize = 500;
 
 /// The maximum number of members of any team. One record holds them, and each room lists them.
 const MEMBERS_MAX: usize = 5_000;
@@ -47,6 +50,14 @@ impl Teams {
         check("the cluster", self.by_id.size(), "groups", TEAMS_MAX)?;
         check(&group, team.rooms.len(), "rooms", ROOMS_MAX)?;
         check(&group, team.members.len(), "members", MEMBERS_MAX)?;
+
+        if let Some(filter) = &team.ldap_filter {
+            check(&group, filter.len(), "bytes in its LDAP filter", FILTER_BYTES_MAX)?;
+            if team.takes_ldap {
+                let text = format!("{group} cannot both take all new LDAP accounts and follow a filter; turn `ldap` off");
+                return Err(TeamRefusal::Invalid(text));
+            }
+        }
 
         for account in added {
             check(account.as_str(), self.of_account(account).count(), "groups", TEAMS_PER_ACCOUNT_MAX)?;

@@ -5,6 +5,7 @@ mod console;
 mod first_logins;
 mod lockouts;
 mod names;
+mod people;
 mod resets;
 mod teams;
 

@@ -6,7 +6,7 @@ use conclave_xmpp::{BareJid, Credentials, Timestamp};
 use super::{decode_digest, proto};
 use crate::meta::{
     AccountInvitation, AccountTrashAction, AccountTrashRequest, DeleteOptions, FirstLogin, InvitationDigest, InvitationKind,
-    InvitationUse, Issuer, Leaver, Lockout, MetaChange, OwnChange, UnixSeconds,
+    InvitationUse, Issuer, Leaver, Lockout, OwnChange, UnixSeconds,
 };
 use crate::wire::{Decoded, Undecodable, accounts};
 
@@ -188,12 +188,4 @@ pub(super) fn encode_first_login(login: &FirstLogin) -> proto::FirstLogin {
 pub(super) fn decode_first_login(login: &proto::FirstLogin) -> Decoded<FirstLogin> {
     let (account, put) = read_put(&login.put)?;
     Ok(FirstLogin { account, credentials: (*put.credentials).clone(), source: put.source, issued: login.issued.map(UnixSeconds) })
-}
-
-pub(super) fn encode_token_deletion(account: &BareJid, time: Option<UnixSeconds>) -> proto::TokenDeletion {
-    proto::TokenDeletion { account: account.to_string(), time: time.map(|time| time.0) }
-}
-
-pub(super) fn decode_token_deletion(deletion: proto::TokenDeletion) -> MetaChange {
-    MetaChange::TokenDeletion(BareJid::from_stored(&deletion.account), deletion.time.map(UnixSeconds))
 }

@@ -6,7 +6,7 @@ use prost::Message;
 
 use super::{
     acme, audit, ban_lists, bans, console, decode_api_token, decode_begin, decode_deletion, decode_service, encode_api_token,
-    encode_begin, encode_deletion, encode_node, encode_service, logins, proto, relays, shard, teams,
+    encode_begin, encode_deletion, encode_node, encode_service, logins, people, proto, relays, shard, teams,
 };
 use crate::incarnation::Incarnation;
 use crate::meta::{
@@ -90,6 +90,16 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
         MetaRequest::ChangeOwnAccount(change) => To::ChangeOwnAccount(logins::encode_own_change(change)),
         MetaRequest::LockOut(lockout) => To::LockOut(logins::encode_lockout(lockout)),
         MetaRequest::LogOutLeaver(leaver) => To::LogOutLeaver(logins::encode_leaver(leaver)),
+        MetaRequest::BindAccounts(bindings) => {
+            To::BindAccounts(proto::Bindings { bindings: bindings.iter().map(people::encode_binding).collect() })
+        }
+        MetaRequest::NoteLogins { accounts, now } => {
+            To::NoteLogins(proto::NoteLogins { accounts: accounts.iter().map(BareJid::to_string).collect(), now: now.0 })
+        }
+        MetaRequest::NoteSuspension(account, suspension) => To::NoteSuspension(proto::NoteSuspension {
+            account: account.to_string(),
+            suspension: Some(people::encode_suspension(suspension)),
+        }),
         MetaRequest::Cleared { account, cleared } => To::Cleared(encode_deletion(account, cleared)),
         MetaRequest::RaiseFeatureLevel { to, .. } => To::RaiseFeatureLevel(*to),
         MetaRequest::CompareAndSet { key, old, value } => {
@@ -212,6 +222,12 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
             let (account, cleared) = decode_deletion(cleared)?;
             MetaRequest::Cleared { account, cleared }
         }
+        From::BindAccounts(all) => MetaRequest::BindAccounts(all.bindings.into_iter().map(people::decode_binding).collect()),
+        From::NoteLogins(proto::NoteLogins { accounts, now }) => MetaRequest::NoteLogins {
+            accounts: accounts.iter().map(|account| BareJid::from_stored(account)).collect(),
+            now: UnixSeconds(now),
+        },
+        From::NoteSuspension(request) => people::decode_note_suspension(request)?,
         From::RaiseFeatureLevel(to) => MetaRequest::RaiseFeatureLevel { to, undo_hours, closes_rooms },
         From::CompareAndSet(proto::CompareAndSet { key, old, value }) => MetaRequest::CompareAndSet { key, old, value },
         From::Set(setting) => MetaRequest::Set { key: setting.key, value: setting.value },
@@ -279,6 +295,8 @@ fn encode_refusal(refusal: &MetaRefusal) -> proto::refusal::Refusal {
         MetaRefusal::Account(AccountRefusal::AdminByToken(jid)) => To::AdminByToken(jid.to_string()),
         MetaRefusal::Account(AccountRefusal::StaleLogin) => To::StaleLogin(proto::Nothing {}),
         MetaRefusal::Account(AccountRefusal::Reserved(jid)) => To::NameReserved(jid.to_string()),
+        MetaRefusal::Account(AccountRefusal::SubjectTaken(jid)) => To::SubjectTaken(jid.to_string()),
+        MetaRefusal::Account(AccountRefusal::Used(jid)) => To::NameUsed(jid.to_string()),
         MetaRefusal::Account(AccountRefusal::InvitedAs(jid)) => To::InvitedAs(jid.to_string()),
         MetaRefusal::Account(AccountRefusal::BadInvitation) => To::BadInvitation(proto::Nothing {}),
         MetaRefusal::Account(AccountRefusal::MayNotInvite) => To::MayNotInvite(proto::Nothing {}),
@@ -345,6 +363,8 @@ fn decode_refusal(refusal: proto::refusal::Refusal) -> MetaRefusal {
         From::AdminByToken(jid) => MetaRefusal::Account(AccountRefusal::AdminByToken(BareJid::from_stored(&jid))),
         From::StaleLogin(_) => MetaRefusal::Account(AccountRefusal::StaleLogin),
         From::NameReserved(jid) => MetaRefusal::Account(AccountRefusal::Reserved(BareJid::from_stored(&jid))),
+        From::SubjectTaken(jid) => MetaRefusal::Account(AccountRefusal::SubjectTaken(BareJid::from_stored(&jid))),
+        From::NameUsed(jid) => MetaRefusal::Account(AccountRefusal::Used(BareJid::from_stored(&jid))),
         From::InvitedAs(jid) => MetaRefusal::Account(AccountRefusal::InvitedAs(BareJid::from_stored(&jid))),
         From::BadInvitation(_) => MetaRefusal::Account(AccountRefusal::BadInvitation),
         From::MayNotInvite(_) => MetaRefusal::Account(AccountRefusal::MayNotInvite),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use conclave_accounts::AccountRefusal;
 use conclave_accounts::features::invitation::{self, InvitationPlan};
-use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::delivery::request::{RequestKind, Search};
 use conclave_cluster::meta::{AccountInvitation, Actor, AuditOutcome, FullName, InvitationKind};
 use conclave_xmpp::stream::Enrolment;
 use conclave_xmpp::{BareJid, Condition, Element, StanzaError, Timestamp, ns};
@@ -33,6 +33,7 @@ impl Registrar {
         let invitation = self.accounts.invitation_for(&token.0, &account).map_err(refusal)?;
         if invitation.account.is_none() {
             self.check_not_in_directory(account.clone()).await?;
+            self.check_not_affiliated(account.clone()).await?;
         }
 
         match invitation.kind {
@@ -81,11 +82,26 @@ impl Registrar {
         }
     }
 
+    /// An owner may have mistyped a name, or granted a membership in advance. An invitee must not pick that up.
+    async fn check_not_affiliated(&self, account: BareJid) -> Result<(), StanzaError> {
+        match self.hub.search_rooms(&Search::Of(account.clone())).await {
+            Ok(rooms) if rooms.is_empty() => Ok(()),
+            Ok(_) => Err(refusal(AccountError::Refused(AccountRefusal::Reserved(account)))),
+            Err(_) => {
+                Err(StanzaError::wait("the server cannot say now whether this name is free; try the invitation again later"))
+            }
+        }
+    }
+
     pub(super) async fn run_command(&self, asker: &SessionHandle, asked: &Element) -> Result<Element, StanzaError> {
         let (account, id) = (asker.session.jid.to_bare(), self.hub.sessions.next_id().to_string());
         match invitation::plan(asked, account.domain(), self.accounts.may_invite(&account), &id)? {
             InvitationPlan::Reply(payload) => Ok(payload),
             InvitationPlan::Invite { name, subscribes, result } => {
+                if let Some(name) = &name {
+                    self.check_not_in_directory(self.accounts.account(name).map_err(refusal)?).await?;
+                }
+
                 let admin = self.hub.peers.meta.borrow().is_console_admin(&account).then(|| Actor::Admin(account.clone()));
                 let arguments = name.as_ref().map(|name| format!("name={:?}", name.as_str())).unwrap_or_default();
                 let sentence = name.as_ref().map_or("invite a person".to_owned(), |name| format!("invite {name:?}"));

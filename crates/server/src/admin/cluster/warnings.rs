@@ -26,6 +26,7 @@ impl ClusterStatus {
         self.may_stop = runs.map(|line| line.node).filter(|node| self.against_stopping(*node).is_empty()).collect();
         self.warnings = self.by_text(|line, figures| figures.warnings(&line.version, time));
         self.warnings.extend(self.by_text(|line, _| Vec::from_iter(self.gap_warning(line))));
+        self.warnings.extend(self.login_warnings());
         self.warnings.extend(self.gray_warnings());
         self.warnings.extend(self.placement_warnings());
         self.warnings.extend(self.backup_warning());

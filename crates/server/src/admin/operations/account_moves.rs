@@ -2,6 +2,7 @@
 
 use clap::ValueEnum;
 use conclave_accounts::features::export::{ExportCursor, ExportPage};
+use conclave_accounts::features::import::login::Extraction;
 use conclave_accounts::features::import::{AccountPlan, ImportRequest, login};
 use conclave_accounts::features::push::PushRequest;
 use conclave_accounts::{Account, AccountRefusal, FullName, Source};
@@ -27,11 +28,14 @@ pub struct ImportAccount {
     /// The `<user/>` element of XEP-0227.
     pub user: String,
     pub replaces: bool,
+    /// Whether the operator has named this account, so that it may return after a deletion.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_named: bool,
     pub dry_run: bool,
 }
 
 /// How an account compared with its file before the request.
-#[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
+#[derive(Serialize, Deserialize, PartialEq, Eq, Debug, Default)]
 pub struct AccountImport {
     pub is_new: bool,
     pub differs: bool,
@@ -46,6 +50,9 @@ pub struct AccountImport {
     /// The account's generation after the request. Null: it does not exist, or the node is too old to tell.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub generation: Option<u64>,
+    /// Whether the account comes from the trash, and so needs nothing of the file.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_from_trash: bool,
 }
 
 /// What verifies the logins of an account.
@@ -55,18 +62,6 @@ pub enum LoginSource {
     Password,
     Ldap,
     Token,
-}
-
-/// Asks the LDAP directory for an account's name.
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct LookUpName {
-    pub name: String,
-}
-
-#[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
-pub struct NameLookedUp {
-    pub is_in_directory: bool,
 }
 
 /// Finds those of some accounts that an import has created, and that nobody has used here.
@@ -94,7 +89,11 @@ struct Planned {
     account: Account,
     full_name: Option<FullName>,
     plan: AccountPlan,
+    extraction: Option<Extraction>,
 }
+
+const NOT_IN_DIRECTORY: &str = "the directory lacks the name, so the account is suspended. If its person returns, run \
+    `conclave user source NAME ldap` and `conclave user unsuspend`";
 
 impl LoginSource {
     /// As in the attribute `source` of `<login/>`, and in `conclave user source`.
@@ -111,14 +110,6 @@ impl LoginSource {
         sources.extend(node.outside.has_ldap().then_some(LoginSource::Ldap));
         sources.extend(node.outside.has_tokens().then_some(LoginSource::Token));
         sources
-    }
-}
-
-impl Query for LookUpName {
-    async fn read(self, context: &AdminContext<'_>) -> AdminResult<NameLookedUp> {
-        let node = context.node();
-        let found = node.outside.is_in_directory(&node.accounts.account(&self.name)?).await;
-        Ok(NameLookedUp { is_in_directory: found.map_err(|cause| AdminError::unavailable(cause.to_string()))? })
     }
 }
 
@@ -149,23 +140,36 @@ impl Operation for ImportAccount {
         let node = context.node();
         let (jid, replaces, dry_run) = (node.accounts.account(&self.name)?, self.replaces, self.dry_run);
         let present = node.accounts.holder(&jid);
-        if present.as_ref().is_some_and(|present| present.trashed.is_some()) {
-            return Err(AccountError::Refused(AccountRefusal::InTrash(jid)).into());
-        }
         if present.is_none() && (jid.has_guest_name() || jid.local().is_some_and(conclave_xmpp::is_dot_segment)) {
             return Err(AccountError::Refused(AccountRefusal::Reserved(jid)).into());
         }
-        let Planned { account, full_name, plan } = self.plan(node, jid.clone(), present.clone()).await?;
+
+        let is_named = self.is_named;
+        let Planned { mut account, full_name, plan, extraction } = self.plan(node, jid.clone(), present.clone()).await?;
+        match &present {
+            Some(present) if present.trashed.is_some() => {
+                return take_from_trash(context, &jid, present, extraction, dry_run).await;
+            }
+            None if !is_named => check_not_deleted(node, &jid, &account.source, extraction)?,
+            _ => {}
+        }
+
+        let is_new_source = present.as_ref().is_none_or(|present| present.source != account.source);
+        if is_new_source {
+            check_unbound_name(node, &jid, &account.source)?;
+        }
+
+        let was_suspended = account.is_suspended;
+        node.outside.bind_imported(&jid, &mut account).await?;
+        node.accounts.meta().check_subject(&jid, &account.source).map_err(AccountError::Refused)?;
+        let is_unknown = account.source.is_unbound_ldap() && (account.has_left_source || account.is_suspended != was_suspended);
+
         let is_renamed = full_name.is_some() && full_name != node.accounts.full_name(&jid);
         let differs = is_renamed || present.as_ref() != Some(&account) || pages(node, &jid).await? != plan.pages();
         // The file's password may be that of another person with the same name.
         if differs && account.is_admin {
             let text = "the account is a console admin, which no file replaces; run `conclave user admin --revoke` first";
             return Err(AdminError::conflict(text));
-        }
-        let is_new_source = present.as_ref().is_none_or(|present| present.source != account.source);
-        if is_new_source {
-            check_unbound_name(node, &jid, &account.source)?;
         }
 
         let mut overwrites = false;
@@ -188,6 +192,10 @@ impl Operation for ImportAccount {
                 node.hub.tell_push(&jid, PushRequest::Revoke(jid.clone(), None)).await;
                 in_time(node.hub.close_sessions(&jid)).await?;
             }
+            if !present.as_ref().is_some_and(|present| present.is_suspended) {
+                let reason = if is_unknown { "the directory lacked the name at the import" } else { "imported as suspended" };
+                node.accounts.note_suspension(&jid, Some(reason.to_owned())).await;
+            }
             if is_renamed {
                 node.accounts.rename(&jid, full_name).await?;
             }
@@ -199,7 +207,8 @@ impl Operation for ImportAccount {
         let works = |mechanism| node.outside.has_ldap() || account.credentials.has_keys_for(mechanism);
         let warnings = [
             (!service.domains.has_accounts, "nobody can log in here while `accounts` is \"host\""),
-            (account.is_suspended, "the account is suspended"),
+            (account.is_suspended && !is_unknown, "the account is suspended"),
+            (is_unknown, NOT_IN_DIRECTORY),
             (is_guessable, "the password equals the name; change it with `conclave user passwd`, or suspend the account"),
             (overwrites, "the file replaces this account, whose messages and rooms stay; delete it first if it is another's"),
         ];
@@ -211,6 +220,7 @@ impl Operation for ImportAccount {
             omissions: shortened(&Vec::from_iter(plan.omissions)),
             warnings: warnings.iter().filter(|(applies, _)| *applies).map(|(_, text)| (*text).to_owned()).collect(),
             generation,
+            is_from_trash: false,
         })
     }
 }
@@ -230,7 +240,7 @@ impl ImportAccount {
                 plan.omissions.insert(format!("the full name: {cause}"));
                 None
             });
-            Ok(Planned { account, full_name, plan })
+            Ok(Planned { account, full_name, plan, extraction: Extraction::of(&user) })
         });
         planned.await.map_err(|cause| AdminError::unavailable(cause.to_string()))?.map_err(AdminError::invalid)
     }
@@ -250,6 +260,41 @@ impl Operation for ExportAccount {
         page.xml.push_str(&login::write(&account, full_name.as_ref(), self.for_ejabberd));
         Ok(page)
     }
+}
+
+/// The trash has all that a backup has of the account, and more. But only a rescue after the deletion may undo it.
+async fn take_from_trash(
+    context: &AdminContext<'_>,
+    jid: &BareJid,
+    present: &Account,
+    extraction: Option<Extraction>,
+    dry_run: bool,
+) -> AdminResult<AccountImport> {
+    let is_rescue = extraction
+        .zip(present.trashed)
+        .is_some_and(|(extraction, trashed)| extraction.generation == present.generation && extraction.time >= trashed.since);
+    if !is_rescue {
+        return Err(AccountError::Refused(AccountRefusal::InTrash(jid.clone())).into());
+    }
+
+    if !dry_run {
+        context.node().accounts.restore(jid, context.actor).await?;
+    }
+    let warnings =
+        vec!["the account returns from the trash, which has its later data and password; the file is not used".to_owned()];
+    Ok(AccountImport { differs: true, warnings, is_from_trash: true, ..AccountImport::default() })
+}
+
+/// A file that is older than a deletion must not undo it.
+fn check_not_deleted(node: &Node, jid: &BareJid, source: &Source, extraction: Option<Extraction>) -> Result<(), AdminError> {
+    let meta = node.accounts.meta();
+    let Some(deleted) = meta.predecessor(jid, source) else { return Ok(()) };
+    if extraction.zip(meta.used_name(deleted)).is_some_and(|(extraction, used)| extraction.time >= used.time) {
+        return Ok(());
+    }
+    Err(AdminError::conflict(
+        "the account was deleted here; to bring it back without its bans, name it in --replace-accounts=NAME",
+    ))
 }
 
 fn read_full_name(user: &Element, feature_level: u32) -> Result<Option<FullName>, String> {

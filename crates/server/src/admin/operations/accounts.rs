@@ -37,7 +37,7 @@ pub struct Checked {
     pub fits: bool,
 }
 
-/// The request to add an account, to change its password, or to check it.
+/// The request to check a password.
 #[derive(Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct UserPassword {
@@ -51,7 +51,19 @@ pub struct UserPassword {
 
 /// Creates an account. It erases a deleted one of that name, because scripts reuse names.
 #[derive(Serialize, Deserialize, JsonSchema)]
-pub struct UserAdd(pub UserPassword);
+#[serde(deny_unknown_fields)]
+pub struct UserAdd {
+    /// `romeo` or `romeo@example.org`.
+    #[schemars(with = "AccountName")]
+    pub name: String,
+    /// In plain text. The node stores only the keys derived from it.
+    #[schemars(with = "Password")]
+    pub password: String,
+    /// Create a local account even if the LDAP directory has this name, or does not answer
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(extend("example" = false, "x-logged" = true))]
+    pub local: bool,
+}
 
 #[derive(Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -241,7 +253,9 @@ pub(crate) fn page_of(accounts: &[BareJid]) -> Page<String> {
 impl From<AccountError> for AdminError {
     fn from(error: AccountError) -> AdminError {
         let reason = match &error {
-            AccountError::Refused(AccountRefusal::Exists(_) | AccountRefusal::InTrash(_)) => Reason::Exists,
+            AccountError::Refused(AccountRefusal::Exists(_) | AccountRefusal::InTrash(_) | AccountRefusal::SubjectTaken(_)) => {
+                Reason::Exists
+            }
             AccountError::Refused(AccountRefusal::ConsoleAdmin(_)) => Reason::Forbidden,
             AccountError::Refused(AccountRefusal::Absent(_) | AccountRefusal::Deleted(_)) => Reason::Absent,
             AccountError::Refused(AccountRefusal::BeingDeleted(_)) | AccountError::Unreachable(_) => Reason::Unavailable,
@@ -274,7 +288,7 @@ impl AccountPage {
 pub(crate) fn calls() -> Vec<Call> {
     let page = json!({
         "accounts": ["romeo@example.org"], "next": null,
-        "details": [{"account": "romeo@example.org", "source": "password", "suspended": false, "admin": false}],
+        "details": [{"account": "romeo@example.org", "source": "password", "suspended": false, "admin": false, "last_login": 1_800_000_000}],
     });
     vec![
         Call::of::<UserLines>(Verb::Get, "/accounts", ApiRight::Accounts)

@@ -1,7 +1,7 @@
 //! Sets and removes the flag of console admins. The HTTP API does not have these requests.
 
 use conclave_accounts::features::push::PushRequest;
-use conclave_accounts::{Account, AccountRefusal};
+use conclave_accounts::{Account, AccountRefusal, Source};
 use conclave_cluster::meta::{Actor, ConsoleRequest};
 use conclave_node::Node;
 use conclave_node::accounts::AccountError;
@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use tracing::info;
 
 use super::former_meta;
+use super::new_accounts::{create_for_entry, note_on_predecessor, subject_in_directory, without_directory};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Done, Effect, Operation};
 
 #[derive(Serialize, Deserialize)]
@@ -21,6 +22,9 @@ pub struct GrantAdmin {
     /// The new password, in plain text.
     pub password: Option<String>,
     pub keeps_password: bool,
+    /// Whether a new account is local even if the directory has its name.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub local: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -57,6 +61,7 @@ impl Operation for GrantAdmin {
         node.cluster.meta().borrow().check_level(Feature::ConsoleAdmins)?;
 
         let account = node.accounts.account(&self.name)?;
+        let notes = self.create_from_directory(context, &account).await?;
         let found = node.accounts.get(&account);
         let is_outside = found.as_ref().is_some_and(|found| found.source.is_outside());
         let refused = |refusal| Err(AdminError::from(AccountError::Refused(refusal)));
@@ -86,11 +91,30 @@ impl Operation for GrantAdmin {
         let link = if needs_link { Some(node.accounts.offer_reset(account.as_str(), &Actor::Socket).await?) } else { None };
         let link_id = link.as_ref().map(|link| link.id.to_string());
         let url = link.and_then(|link| link.url);
-        Ok(Grant::AdminGranted { account: account.to_string(), url, link_id, effect: Effect::unless(was_so) })
+        Ok(Grant::AdminGranted { account: account.to_string(), url, link_id, effect: Effect::unless(was_so).with_notes(notes) })
     }
 }
 
 impl GrantAdmin {
+    /// A local admin would outlive the person's entry. Returns the notes on a new account of either kind.
+    async fn create_from_directory(&self, context: &AdminContext<'_>, account: &BareJid) -> AdminResult<Vec<String>> {
+        let node = context.node();
+        let is_asked = !self.local && node.accounts.holder(account).is_none();
+        let subject = if is_asked { subject_in_directory(node, account).await.map_err(without_directory)? } else { None };
+
+        match subject {
+            None => Ok(Vec::from_iter(note_on_predecessor(node, account, &Source::Password))),
+            Some(_) if self.password.is_some() => Err(AdminError::conflict(format!(
+                "{account} is a person in LDAP, and needs no password here; for a local admin of that name, add --local"
+            ))),
+            Some(subject) => {
+                let mut notes = create_for_entry(context, account, subject).await?;
+                notes.push(format!("{account} logs in with the password of the directory"));
+                Ok(notes)
+            }
+        }
+    }
+
     fn password_for(&self, found: Option<&Account>) -> AdminPassword<'_> {
         match &self.password {
             Some(password) => AdminPassword::New(password),

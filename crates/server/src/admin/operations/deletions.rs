@@ -8,7 +8,8 @@ use conclave_xmpp::{BareJid, Feature};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::accounts::{UserAdd, UserPassword};
+use super::accounts::UserAdd;
+use super::new_accounts::{check_local, note_on_predecessor};
 use crate::admin::{AdminContext, AdminResult, Audit, Done, Effect, Operation};
 use crate::http::api::schema::AccountName;
 
@@ -52,11 +53,12 @@ impl Operation for UserDel {
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<AccountChanged> {
         let node = context.node();
         let former = node.accounts.holder(&node.accounts.account(&self.name)?);
+        let may_return = former.filter(|_| !node.accounts.meta().has(Feature::Identities));
 
         let options = DeleteOptions { is_final: self.now || node.erasure.period().is_zero(), erases_files: self.erase_files };
         let account = node.accounts.delete(&self.name, options, context.actor).await?;
 
-        let notes = self.fate(node, &account).into_iter().chain(former.as_ref().and_then(warning_of_return)).collect();
+        let notes = self.fate(node, &account).into_iter().chain(may_return.as_ref().and_then(warning_of_return)).collect();
         Ok(AccountChanged { account: account.to_string(), notes })
     }
 }
@@ -92,27 +94,31 @@ fn warning_of_return(account: &Account) -> Option<String> {
 
 impl Operation for UserAdd {
     fn audit(&self) -> Audit {
-        Audit::Always(format!("add the account {:?}", self.0.name))
+        Audit::Always(format!("add the account {:?}", self.name))
     }
 
     async fn sentence(&self, node: &Node) -> Option<String> {
-        node.accounts.holder(&node.accounts.account(&self.0.name).ok()?)?.trashed?;
+        node.accounts.holder(&node.accounts.account(&self.name).ok()?)?.trashed?;
         Some(format!("{} and erase the deleted one of that name", self.audit().into_sentence()?))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<AccountChanged> {
-        let accounts = &context.node().accounts;
-        let account = accounts.account(&self.0.name)?;
-        let has_erased = accounts.add_over_trash(&account, &self.0.password, context.actor).await?;
+        let node = context.node();
+        let account = node.accounts.account(&self.name)?;
+        check_local(node, &account, self.local).await?;
 
-        let note = has_erased.then(|| format!("the deleted account {account} was erased from the trash"));
-        Ok(AccountChanged { account: account.to_string(), notes: Vec::from_iter(note) })
+        let used = note_on_predecessor(node, &account, &Source::Password);
+        let has_erased = node.accounts.add_over_trash(&account, &self.password, context.actor).await?;
+
+        let erased =
+            has_erased.then(|| format!("the deleted account {account} was erased from the trash, and its bans are gone"));
+        Ok(AccountChanged { account: account.to_string(), notes: Vec::from_iter(erased.or(used)) })
     }
 }
 
 /// Like [`UserAdd`], but refuses the name of an account in the trash.
 #[derive(Serialize, Deserialize)]
-pub struct UserAddNew(pub UserPassword);
+pub struct UserAddNew(pub UserAdd);
 
 impl Operation for UserAddNew {
     fn audit(&self) -> Audit {
@@ -120,7 +126,12 @@ impl Operation for UserAddNew {
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
-        let account = context.node().accounts.add(&self.0.name, &self.0.password).await?;
-        Ok(Done::of(&account, Effect::default()))
+        let node = context.node();
+        let account = node.accounts.account(&self.0.name)?;
+        check_local(node, &account, self.0.local).await?;
+
+        let note = note_on_predecessor(node, &account, &Source::Password);
+        node.accounts.add(account.as_str(), &self.0.password).await?;
+        Ok(Done::of(&account, Effect::default().with_notes(note)))
     }
 }

@@ -7,14 +7,16 @@ use conclave_logins::SUBJECT_BYTES_MAX;
 use conclave_node::Node;
 use conclave_node::accounts::invitations::{InvitationTerms, NewInvitation};
 use conclave_node::accounts::links::qr_code;
+use conclave_xmpp::BareJid;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::accounts::WhichAccount;
+use super::new_accounts::{check_local, note_on_predecessor, subject_in_directory};
 use super::teams::{self, WhichGroup};
-use super::{listed, names};
-use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Query};
+use super::{former_meta, listed, names};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, Operation, Query};
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{AccountName, GroupId, PersonName, SourceName, Subject};
 
@@ -26,7 +28,17 @@ pub enum SourceKind {
     Token,
 }
 
-fn source_name(source: SourceKind) -> &'static str {
+impl SourceKind {
+    pub fn of(source: &Source) -> SourceKind {
+        match source {
+            Source::Password => SourceKind::Password,
+            Source::Ldap(_) => SourceKind::Ldap,
+            Source::Token(_) => SourceKind::Token,
+        }
+    }
+}
+
+pub(crate) fn source_name(source: SourceKind) -> &'static str {
     match source {
         SourceKind::Password => "password",
         SourceKind::Ldap => "ldap",
@@ -41,10 +53,15 @@ pub struct SourceShown {
     /// Who verifies its logins
     #[schemars(with = "SourceName")]
     pub source: SourceKind,
-    /// The source's id for the person. Null for a password, and if the next login sets it
+    /// The source's id for the person. Null for a password, and for an account that is not bound to a person yet
     pub subject: Option<String>,
     /// The issuer that has assigned the subject. Only for tokens
     pub issuer: Option<String>,
+    /// Whether the directory no longer had the person, who has not logged in since
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_left: bool,
+    #[serde(default, skip_serializing_if = "Effect::is_empty")]
+    pub effect: Effect,
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]
@@ -53,14 +70,16 @@ pub struct UserSource(pub WhichAccount);
 impl Query for UserSource {
     async fn read(self, context: &AdminContext<'_>) -> AdminResult<SourceShown> {
         let account = context.node().accounts.find(&self.0.name)?;
-        let stored = context.node().accounts.get(&account).map(|found| found.source).unwrap_or_default();
+        let found = context.node().accounts.get(&account);
+        let has_left = found.as_ref().is_some_and(|found| found.has_left_source);
+        let stored = found.map(|found| found.source).unwrap_or_default();
         let (source, (issuer, subject)) = match &stored {
             Source::Password => (SourceKind::Password, ("", "")),
             Source::Ldap(subject) => (SourceKind::Ldap, ("", subject.as_str())),
             Source::Token(subject) => (SourceKind::Token, subject.split_once(' ').unwrap_or_default()),
         };
         let [issuer, subject] = [issuer, subject].map(|text| (!text.is_empty()).then(|| text.to_owned()));
-        Ok(SourceShown { account: account.to_string(), source, subject, issuer })
+        Ok(SourceShown { account: account.to_string(), source, subject, issuer, has_left, effect: Effect::default() })
     }
 }
 
@@ -73,7 +92,7 @@ pub struct UserSetSource {
     /// Who verifies the logins from now on. A change removes the stored password
     #[schemars(with = "SourceName")]
     pub source: SourceKind,
-    /// The id of the person's LDAP entry, or the claim `sub`. If omitted, the next login sets it
+    /// The id of the person's LDAP entry, or the claim `sub`. If omitted, that of the entry with this name, or of the next token
     #[schemars(with = "Option<Subject>")]
     pub subject: Option<String>,
 }
@@ -81,6 +100,10 @@ pub struct UserSetSource {
 impl Operation for UserSetSource {
     fn audit(&self) -> Audit {
         Audit::Always(format!("set the source of the account {:?} to {}", self.name, source_name(self.source)))
+    }
+
+    fn effect(shown: &SourceShown) -> Effect {
+        shown.effect.clone()
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<SourceShown> {
@@ -92,17 +115,52 @@ impl Operation for UserSetSource {
             teams::check_new_ldap_account(node, &self.name, context.actor)?;
         }
 
+        let account = node.accounts.account(&self.name)?;
         let no_issuer = || AdminError::invalid("a subject belongs to an issuer; set `token_issuer` on this node first");
         let source = match (self.source, self.subject) {
             (SourceKind::Password, None) => Source::Password,
             (SourceKind::Password, Some(_)) => return Err(AdminError::invalid("only the sources ldap and token take a subject")),
+            (SourceKind::Ldap, None) if node.outside.has_ldap() => present_holder(node, &account).await?,
             (SourceKind::Ldap, subject) => Source::Ldap(subject.unwrap_or_default().to_ascii_lowercase()),
             (SourceKind::Token, None) => Source::Token(String::new()),
             (SourceKind::Token, Some(sub)) => Source::Token(node.outside.token_subject(&sub).ok_or_else(no_issuer)?),
         };
-        node.accounts.set_source(&self.name, source, context.actor).await?;
-        UserSource(WhichAccount { name: self.name }).read(context).await
+
+        let former = former_meta(node).await.and_then(|meta| meta.accounts().get(&account).cloned());
+        let effect = match former {
+            Some(former) if former.source == source && !former.has_left_source => Effect::unchanged(),
+            Some(former) => Effect::replaced(described(&former.source)),
+            None => Effect::default().with_notes(note_on_predecessor(node, &account, &source)),
+        };
+
+        // Meta would give an outside account new keys, which outdates its logins.
+        if !effect.unchanged || !source.is_outside() {
+            node.accounts.set_source(&self.name, source, context.actor).await?;
+        }
+        Ok(SourceShown { effect, ..UserSource(WhichAccount { name: self.name }).read(context).await? })
     }
+}
+
+/// The source for an account that is to belong to the entry of its name.
+async fn present_holder(node: &Node, account: &BareJid) -> AdminResult<Source> {
+    let unknown = || AdminError::invalid(format!("the directory has no entry for {account}; name the entry's id with --subject"));
+    let subject = subject_in_directory(node, account).await?.ok_or_else(unknown)?;
+
+    // A script that binds all accounts again must not hand a leaver's data to a newcomer.
+    let source = Source::Ldap(subject.clone());
+    let leaver = node.accounts.get(account).filter(|found| found.has_left_source && found.source != source);
+    if leaver.is_some() {
+        return Err(AdminError::conflict(format!(
+            "the person of {account} has left the directory, and the entry of that name may be another's. To give it the account \
+             with all its messages, add --subject {subject}; for an empty account, delete this one first"
+        )));
+    }
+    Ok(source)
+}
+
+fn described(source: &Source) -> String {
+    let kind = source_name(SourceKind::of(source));
+    source.subject().map_or(kind.to_owned(), |subject| format!("{kind}, subject {subject}"))
 }
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
@@ -121,6 +179,9 @@ pub struct InvitationMade {
     pub url: Option<String>,
     /// The rows of the QR code of `url`, with 1 for dark and 0 for light, without the quiet zone
     pub qr: Option<Vec<String>>,
+    /// What else the caller must know, such as that a deleted account had this name
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
 }
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -142,6 +203,11 @@ pub struct UserInvite {
     #[schemars(description = "The person's full name. If omitted, the page asks for it. Requires the permission `names` too")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub full_name: Option<String>,
+    /// Create a local account even if the LDAP directory has this name, or does not answer
+    #[arg(long, requires = "name")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(extend("example" = false, "x-logged" = true))]
+    pub local: bool,
 }
 
 impl UserInvite {
@@ -169,6 +235,14 @@ impl Operation for UserInvite {
         check_takes_invitations(node)?;
         let full_name = names::parse(self.full_name.as_deref())?;
         let teams = teams::for_invitation(node, &self.groups).await?;
+
+        let account = self.name.as_deref().map(|name| node.accounts.account(name)).transpose()?;
+        let mut notes = Vec::new();
+        if let Some(account) = &account {
+            check_local(node, account, self.local).await?;
+            notes.extend(note_on_predecessor(node, account, &Source::Password));
+        }
+
         let terms = InvitationTerms {
             name: self.name,
             issuer: Issuer::of(context.actor),
@@ -178,7 +252,7 @@ impl Operation for UserInvite {
         };
         let NewInvitation { id, token, uri, url, until } = node.accounts.invite(terms).await?;
         let qr = url.as_deref().and_then(qr_code);
-        Ok(InvitationMade { id: id.to_string(), uri, token, until, url, qr })
+        Ok(InvitationMade { id: id.to_string(), uri, token, until, url, qr, notes })
     }
 }
 
@@ -190,7 +264,7 @@ pub(super) fn check_takes_invitations(node: &Node) -> Result<(), AdminError> {
 }
 
 pub(crate) fn calls() -> Vec<Call> {
-    let shown = json!({"account": "romeo@example.org", "source": "ldap", "subject": null, "issuer": null});
+    let shown = json!({"account": "romeo@example.org", "source": "ldap", "subject": "5d3c1a52-7e0b-4c6f-9a41-0f2b8e6d7c19", "issuer": null});
     let uri = "xmpp:romeo@example.org?register;preauth=TOKEN";
     let made = json!({
         "id": "5f1c0a7be2d94e63", "uri": uri, "token": "TOKEN", "until": 1_800_000_000,

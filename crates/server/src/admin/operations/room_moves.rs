@@ -3,10 +3,10 @@
 use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_config::ServiceTerms;
 use conclave_muc::Context;
-use conclave_muc::moving::{ArchivePage, ImportMark, ImportPlan, RoomHead};
+use conclave_muc::moving::{ArchivePage, ImportMark, ImportPlan, LaterDecisions, RoomHead};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::{Node, ticks};
-use conclave_xmpp::{BareJid, Condition, Element, Feature, Fragment, stanza_text};
+use conclave_xmpp::{BareJid, Condition, Element, Feature, Fragment, Timestamp, stanza_text};
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
@@ -53,6 +53,12 @@ pub struct ImportRoom {
     /// The XML of `RoomHead::to_element`.
     pub head: String,
     pub step: ImportStep,
+    /// `RoomHead::time`, in milliseconds since 1970.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub time: Option<u64>,
+    /// Whether the file may undo later decisions.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub widens: bool,
 }
 
 #[derive(Clone, Copy, Serialize, Deserialize, PartialEq, Eq)]
@@ -78,6 +84,12 @@ pub struct RoomImport {
     pub losses: Vec<String>,
     /// Why the room stays closed.
     pub dangers: Vec<String>,
+    /// What the file has, but a later decision contradicts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub held_back: Vec<String>,
+    /// Who gets rights in a room that has been here before.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub gains: Vec<String>,
 }
 
 /// The fields of `ServiceRequest::Import`, with the results as XML.
@@ -147,12 +159,16 @@ impl Operation for ImportRoom {
         let room = node.domains().room(&self.room)?;
         let file = parse(&self.head)?.into_iter().flat_map(Element::into_children);
         let file = RoomHead::of(room.clone(), file).map_err(AdminError::invalid)?;
+        let file = RoomHead { time: self.time.map(Timestamp), ..file };
         let context = Context::outside_a_cluster(node.hub.service(), ticks::wall_clock());
-        // A room with thousands of affiliations takes a second.
-        let planned = spawn_blocking(move || ImportPlan::of(&file, &context).map(|plan| (plan, context))).await;
-        let (plan, context) =
-            planned.map_err(|cause| AdminError::unavailable(cause.to_string()))?.map_err(AdminError::invalid)?;
-        let present = read_imported(node, &room).await?;
+
+        // A merge needs to know what is wrong with the head of a room that is in use.
+        let present = read_imported(node, &room).await;
+        let finished =
+            present.iter().flatten().map(|(head, _)| head).find(|head| ImportPlan::is_finished(head, &context)).cloned();
+        let (plan, context) = self.plan(node, file, finished.clone(), context).await?;
+        let present = present?;
+
         let requests = present.as_ref().map(|(head, _)| plan.requests(head)).unwrap_or_default();
         match (self.step, &present) {
             (ImportStep::Check, _) => {}
@@ -166,6 +182,8 @@ impl Operation for ImportRoom {
                 }
             }
         }
+        let has_been_here = finished.is_some() || self.time.is_some();
+        let gains = if has_been_here { plan.gains(finished.as_ref()) } else { Vec::new() };
         let (is_new, mark) = (present.is_none(), present.map(|(_, mark)| mark).unwrap_or_default());
         Ok(RoomImport {
             is_new,
@@ -175,7 +193,28 @@ impl Operation for ImportRoom {
             last_time: mark.time.0,
             losses: shortened(&plan.losses),
             dangers: shortened(&plan.dangers),
+            held_back: shortened(&plan.held_back),
+            gains: shortened(&gains),
         })
+    }
+}
+
+impl ImportRoom {
+    /// Uses a blocking thread, because a room with thousands of affiliations takes a second.
+    async fn plan(
+        &self,
+        node: &Node,
+        file: RoomHead,
+        finished: Option<RoomHead>,
+        context: Context,
+    ) -> AdminResult<(ImportPlan, Context)> {
+        let (meta, widens) = (node.accounts.meta(), self.widens);
+        let planned = spawn_blocking(move || {
+            let erasure_of = |jid: &BareJid| jid.spellings().find_map(|jid| Some(meta.used_name(&jid)?.time));
+            let later = LaterDecisions { present: finished.as_ref(), erasure_of: &erasure_of };
+            ImportPlan::of(&file, if widens { LaterDecisions::NONE } else { later }, &context).map(|plan| (plan, context))
+        });
+        planned.await.map_err(|cause| AdminError::unavailable(cause.to_string()))?.map_err(AdminError::invalid)
     }
 }
 
@@ -243,7 +282,7 @@ pub(super) fn parse(xml: &str) -> Result<Vec<Element>, AdminError> {
     stanza_text::elements(xml.as_bytes()).map_err(|fault| AdminError::invalid(format!("invalid XML: {}", fault.0)))
 }
 
-pub(super) fn shortened(remarks: &[String]) -> Vec<String> {
+pub(crate) fn shortened(remarks: &[String]) -> Vec<String> {
     let rest = (remarks.len() > REMARKS_MAX).then(|| format!("{} further values", remarks.len() - REMARKS_MAX));
     remarks.iter().take(REMARKS_MAX).map(|remark| format!("{remark:.REMARK_CHARS_MAX$}")).chain(rest).collect()
 }

@@ -1,21 +1,25 @@
 //! Suspends accounts, and shows which ones are suspended.
 
-use conclave_accounts::Source;
+use clap::Args;
 use conclave_accounts::features::push::PushRequest;
-use conclave_cluster::meta::{Actor, ApiRight};
+use conclave_cluster::meta::{AccountNotes, Actor, ApiRight};
 use conclave_node::Node;
-use conclave_xmpp::BareJid;
+use conclave_xmpp::{BareJid, Feature};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::accounts::{UserList, WhichAccount};
 use super::logins::SourceKind;
+use super::new_accounts::{create_for_entry, subject_in_directory};
 use super::{former_meta, names};
 use crate::admin::pages::row;
-use crate::admin::{AdminContext, AdminResult, Audit, Done, Effect, LIST_MAX, Operation, Page, Query};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Done, Effect, LIST_MAX, Operation, Page, Query};
 use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::SourceName;
+use crate::http::api::schema::{AccountName, SourceName, SuspensionReason};
+
+/// The maximum length of a suspension's reason, in characters. Every node keeps it in memory.
+pub(crate) const REASON_CHARS_MAX: usize = 200;
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 pub struct AccountLine {
@@ -32,6 +36,15 @@ pub struct AccountLine {
     /// Its full name, if it has one. Only with the permission `names`
     #[serde(skip_serializing_if = "Option::is_none")]
     pub full_name: Option<String>,
+    /// When it has last logged in, to within an hour, in Unix seconds. Absent if no login is known
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_login: Option<u64>,
+    /// When it was suspended, in Unix seconds. Absent if that is not known
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub suspended_since: Option<u64>,
+    /// Why it was suspended
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub suspension_reason: Option<String>,
 }
 
 row!(AccountLine.account in "accounts");
@@ -39,18 +52,17 @@ row!(AccountLine.account in "accounts");
 impl AccountLine {
     fn of(node: &Node, jid: &BareJid, actor: &Actor) -> Option<AccountLine> {
         let account = node.accounts.get(jid)?;
-        let source = match account.source {
-            Source::Password => SourceKind::Password,
-            Source::Ldap(_) => SourceKind::Ldap,
-            Source::Token(_) => SourceKind::Token,
-        };
+        let AccountNotes { last_login, suspension } = node.accounts.meta().notes_on(jid);
         let full_name = node.accounts.full_name(jid).filter(|_| names::may_read(node, actor)).map(|name| name.to_string());
         Some(AccountLine {
             account: jid.to_string(),
-            source,
+            source: SourceKind::of(&account.source),
             suspended: account.is_suspended,
             admin: account.is_admin,
             full_name,
+            last_login: last_login.map(|time| time.0),
+            suspended_since: suspension.as_ref().map(|suspension| suspension.since.0),
+            suspension_reason: suspension.and_then(|suspension| suspension.reason),
         })
     }
 }
@@ -77,12 +89,23 @@ impl Query for UserSuspension {
     }
 }
 
-#[derive(Serialize, Deserialize, JsonSchema)]
-pub struct UserSuspend(pub WhichAccount);
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UserSuspend {
+    /// romeo or romeo@example.org. A person of the LDAP directory needs no account yet
+    #[schemars(with = "AccountName")]
+    pub name: String,
+    /// Why, for the admins. The person does not see it
+    #[arg(long, value_name = "TEXT")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<SuspensionReason>")]
+    pub reason: Option<String>,
+}
 
 impl Operation for UserSuspend {
     fn audit(&self) -> Audit {
-        Audit::Always(format!("suspend the account {:?}", self.0.name))
+        let reason = self.reason.as_ref().map(|reason| format!(", because {reason:?}")).unwrap_or_default();
+        Audit::Always(format!("suspend the account {:?}{reason}", self.name))
     }
 
     fn effect(done: &Done) -> Effect {
@@ -90,11 +113,36 @@ impl Operation for UserSuspend {
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
-        let account = context.node().accounts.account(&self.0.name)?;
-        let done = set_suspended(context, &account, true).await?;
-        context.node().hub.tell_push(&account, PushRequest::Revoke(account.clone(), None)).await;
+        let node = context.node();
+        let account = node.accounts.account(&self.name)?;
+        if let Some(reason) = &self.reason {
+            check_reason(node, reason)?;
+        }
+
+        if node.accounts.holder(&account).is_none()
+            && let Some(subject) = subject_in_directory(node, &account).await?
+        {
+            create_for_entry(context, &account, subject).await?;
+        }
+
+        let former_reason = node.accounts.meta().notes_on(&account).suspension.and_then(|suspension| suspension.reason);
+        let mut done = set_suspended(context, &account, true).await?;
+        done.effect.unchanged &= self.reason.is_none() || self.reason == former_reason;
+
+        node.hub.tell_push(&account, PushRequest::Revoke(account.clone(), None)).await;
+        if !done.effect.unchanged {
+            node.accounts.note_suspension(&account, self.reason).await;
+        }
         Ok(done)
     }
+}
+
+fn check_reason(node: &Node, reason: &str) -> AdminResult<()> {
+    node.accounts.meta().check_level(Feature::Identities)?;
+    if !(1..=REASON_CHARS_MAX).contains(&reason.chars().count()) {
+        return Err(AdminError::invalid(format!("the reason must have 1 to {REASON_CHARS_MAX} characters")));
+    }
+    Ok(())
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]

@@ -2,6 +2,7 @@
 
 mod calls;
 mod change;
+mod filters;
 pub mod replies;
 mod rooms;
 
@@ -20,7 +21,7 @@ use super::listed;
 use crate::admin::pages::page;
 use crate::admin::rooms::Rooms;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, Operation, Page, Query, Reason};
-use crate::http::api::schema::{AccountName, After, GroupId, GroupName, RoomName};
+use crate::http::api::schema::{AccountName, After, GroupId, GroupName, LdapFilter, RoomName};
 use change::{edit, local_meta, options, report};
 use replies::{GroupLine, GroupShown};
 
@@ -65,6 +66,11 @@ pub struct GroupCreate {
     #[arg(long, value_name = "BOOL")]
     #[schemars(extend("example" = false))]
     pub ldap: Option<bool>,
+    /// Make the LDAP accounts whose entries match this filter the members, and keep it so
+    #[arg(long, value_name = "FILTER")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<LdapFilter>")]
+    pub ldap_filter: Option<String>,
     /// An existing account to add; can be repeated
     #[arg(long = "member", value_name = "NAME")]
     #[serde(default)]
@@ -86,6 +92,9 @@ impl Operation for GroupCreate {
                 text = format!("{text}; {what}: {}", listed(names));
             }
         }
+        if let Some(filter) = &self.ldap_filter {
+            text = format!("{text}; LDAP filter: {filter}");
+        }
         Audit::Always(text)
     }
 
@@ -106,6 +115,15 @@ impl Operation for GroupCreate {
         };
         for room in &self.rooms {
             team.rooms.insert(node.domains().room(room)?, None);
+        }
+
+        if let Some(filter) = self.ldap_filter.as_deref().map(str::trim).filter(|filter| !filter.is_empty()) {
+            let difference = filters::compare(node, &team, filter).await?;
+            if let Some(stranger) = difference.remove.first() {
+                return Err(AdminError::invalid(format!("{stranger} is an LDAP account that does not match the filter")));
+            }
+            team.members.extend(difference.add);
+            team.ldap_filter = Some(filter.to_owned());
         }
 
         // A group that meta will refuse must leave no rooms behind.
@@ -193,7 +211,7 @@ pub struct GroupSet {
     #[schemars(with = "GroupId")]
     pub group: WhichGroup,
     /// The new name
-    #[arg(long, required_unless_present_any = ["contacts", "ldap"])]
+    #[arg(long, required_unless_present_any = ["contacts", "ldap", "ldap_filter"])]
     #[schemars(with = "Option<GroupName>")]
     pub name: Option<String>,
     /// Whether the members are contacts of each other
@@ -204,6 +222,11 @@ pub struct GroupSet {
     #[arg(long, value_name = "BOOL")]
     #[schemars(extend("example" = false))]
     pub ldap: Option<bool>,
+    /// Make the LDAP accounts whose entries match this filter the members, and keep it so; an empty one ends that
+    #[arg(long, value_name = "FILTER")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<LdapFilter>")]
+    pub ldap_filter: Option<String>,
 }
 
 impl GroupSet {
@@ -212,7 +235,14 @@ impl GroupSet {
     }
 
     fn edit(&self) -> TeamEdit {
-        TeamEdit { name: self.name.clone(), has_contacts: self.contacts, takes_ldap: self.ldap, ..TeamEdit::default() }
+        let ldap_filter = self.ldap_filter.as_ref().map(|filter| filter.trim().to_owned());
+        TeamEdit {
+            name: self.name.clone(),
+            has_contacts: self.contacts,
+            takes_ldap: self.ldap,
+            ldap_filter,
+            ..TeamEdit::default()
+        }
     }
 }
 
@@ -230,8 +260,19 @@ impl Operation for GroupSet {
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
-        let team = self.group.confirmed(context.node()).await?;
-        edit(context.node(), &team, self.edit(), TeamQuery::default()).await
+        let node = context.node();
+        let team = self.group.confirmed(node).await?;
+
+        let mut change = self.edit();
+        if let Some(filter) = change.ldap_filter.as_deref().filter(|filter| !filter.is_empty()) {
+            let difference = filters::compare(node, &team, filter).await?;
+            (change.add, change.remove) = (difference.add, difference.remove);
+        }
+
+        let notes = filters::notes_on(&change);
+        let mut shown = edit(node, &team, change, TeamQuery::default()).await?;
+        shown.effect.notes.extend(notes);
+        Ok(shown)
     }
 }
 
@@ -270,7 +311,11 @@ impl Operation for GroupAdd {
         let node = context.node();
         let add = parse_accounts(node, &self.accounts)?;
         let team = self.group.confirmed(node).await?;
-        edit(node, &team, TeamEdit { add, ..TeamEdit::default() }, TeamQuery::default()).await
+
+        let note = filters::note_on_manual_change(node, &team, &add);
+        let mut shown = edit(node, &team, TeamEdit { add, ..TeamEdit::default() }, TeamQuery::default()).await?;
+        shown.effect.notes.extend(note);
+        Ok(shown)
     }
 }
 
@@ -309,7 +354,11 @@ impl Operation for GroupRemove {
         }
 
         let query = remaining(team.rooms.keys(), [&account]);
-        edit(node, &team, TeamEdit { remove: [account].into(), ..TeamEdit::default() }, query).await
+        let remove = [account].into();
+        let note = filters::note_on_manual_change(node, &team, &remove);
+        let mut shown = edit(node, &team, TeamEdit { remove, ..TeamEdit::default() }, query).await?;
+        shown.effect.notes.extend(note);
+        Ok(shown)
     }
 }
 
@@ -322,11 +371,17 @@ pub struct GroupAttach {
     /// garden or garden@conference.example.org
     #[schemars(with = "RoomName")]
     pub room: String,
+    /// Turn the members' own memberships into the group's, so that a removal from the group ends them
+    #[arg(long)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(extend("example" = false, "x-logged" = true))]
+    pub adopt: bool,
 }
 
 impl GroupAttach {
     fn text(&self, group: &dyn Display) -> String {
-        format!("attach the room {} to the group {group}", self.room)
+        let adopt = if self.adopt { ", with the memberships of its members" } else { "" };
+        format!("attach the room {} to the group {group}{adopt}", self.room)
     }
 }
 
@@ -349,32 +404,61 @@ impl Operation for GroupAttach {
         let team = self.group.confirmed(node).await?;
 
         let created = rooms::check(node, &room).await?;
-        edit(node, &team, TeamEdit { attach: [(room, created)].into(), ..TeamEdit::default() }, TeamQuery::default()).await
+        if self.adopt {
+            local_meta(node).check_level(Feature::Identities)?;
+        }
+
+        let attach = [(room.clone(), created)].into();
+        let mut shown = edit(node, &team, TeamEdit { attach, ..TeamEdit::default() }, TeamQuery::default()).await?;
+
+        // A home that has yet to learn of the attachment would take the adopted memberships back.
+        let adopts = self.adopt && !shown.is_pending();
+        let own = rooms::own_members(node, &room, &team.members).await?;
+        if adopts && !own.is_empty() {
+            rooms::adopt(node, &room, &own).await?;
+            shown.effect.unchanged = false;
+            shown.effect.detail = Some(format!("memberships that are the group's now: {}", own.len()));
+        } else if !own.is_empty() {
+            shown.effect.notes.push(format!(
+                "a removal from the group leaves those in the room who have a membership of their own ({}); to change that, \
+                 repeat the command with --adopt",
+                own.len()
+            ));
+        }
+        Ok(shown)
     }
 }
 
-#[derive(Serialize, Deserialize, JsonSchema)]
-pub struct GroupDetach(pub GroupAttach);
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct GroupDetach {
+    #[arg(help = GROUP_HELP)]
+    #[schemars(with = "GroupId")]
+    pub group: WhichGroup,
+    /// garden or garden@conference.example.org
+    #[schemars(with = "RoomName")]
+    pub room: String,
+}
 
 impl GroupDetach {
     fn text(&self, group: &dyn Display) -> String {
-        format!("detach the room {} from the group {group}", self.0.room)
+        format!("detach the room {} from the group {group}", self.room)
     }
 }
 
 impl Operation for GroupDetach {
     fn audit(&self) -> Audit {
-        Audit::Always(self.text(&self.0.group))
+        Audit::Always(self.text(&self.group))
     }
 
     async fn sentence(&self, node: &Node) -> Option<String> {
-        Some(self.text(&self.0.group.name(node)))
+        Some(self.text(&self.group.name(node)))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<GroupShown> {
         let node = context.node();
-        let room = node.domains().room(&self.0.room)?;
-        let team = self.0.group.confirmed(node).await?;
+        let room = node.domains().room(&self.room)?;
+        let team = self.group.confirmed(node).await?;
         if !team.rooms.contains_key(&room) {
             return Err(AdminError::absent(format!("{room} is not a room of group {:?}", team.name)));
         }

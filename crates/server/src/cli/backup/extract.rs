@@ -7,17 +7,19 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use conclave_accounts::features::export::ExportCursor;
-use conclave_accounts::features::import::login;
+use conclave_accounts::features::import::login::{self, Extraction};
 use conclave_config::Need;
+use conclave_muc::moving::RoomHead;
 use conclave_node::storage::backup::{BackedUpAccount, BackedUpRoom, BackupReader, extract};
-use conclave_xmpp::{BareJid, Element, ns};
+use conclave_node::ticks;
+use conclave_xmpp::{BareJid, Element, Timestamp, ns};
 use tempfile::TempDir;
 
 use super::{name_of, open, refused};
 use crate::admin::addresses::Domains;
 use crate::admin::call::CliError;
 use crate::cli::bulk::{Leftover, NodeDisk};
-use crate::cli::moving::folder::{ACCOUNTS, NewFile};
+use crate::cli::moving::folder::{ACCOUNTS, NewFile, check_unused};
 use crate::cli::moving::report::{Fate, Kind, Remark, Report};
 use crate::cli::moving::{Failure, room_file};
 use crate::terminal;
@@ -33,6 +35,7 @@ pub(super) fn run(file: &Path, folder: &Path, names: &[String], out: &mut impl W
     let unreadable = |error| refused(format!("{} {error}", name_of(file)));
     let unwritable = |cause| refused(format!("cannot write {}: {}", folder.display(), Need::Visit.explain(folder, &cause)));
     let backup = open(file)?;
+    check_unused(folder)?;
 
     fs::create_dir_all(folder).map_err(unwritable)?;
     let create = || tempfile::Builder::new().permissions(Permissions::from_mode(0o700)).tempdir_in(folder);
@@ -48,6 +51,7 @@ pub(super) fn run(file: &Path, folder: &Path, names: &[String], out: &mut impl W
     let wanted: Result<BTreeSet<_>, _> = names.iter().map(|name| domains.any_room(name)).collect();
     let wanted = wanted.map_err(|error| refused(terminal::escaped(&error.text)))?;
 
+    let time = Timestamp(head.time.saturating_mul(1000));
     let found = extract((head, reader), &wanted, scratch.path()).map_err(unreadable)?;
     let report = Report::default();
     let ended = wanted.iter().try_for_each(|jid| {
@@ -57,7 +61,7 @@ pub(super) fn run(file: &Path, folder: &Path, names: &[String], out: &mut impl W
         }
 
         let room = found.rooms.iter().find(|found| found.room.jid() == jid);
-        report.settle(Kind::Rooms, jid, write_room(room, folder, &disk, &report)).map(drop)
+        report.settle(Kind::Rooms, jid, write_room(room, time, folder, &disk, &report)).map(drop)
     });
     report.print(ended, out)
 }
@@ -69,6 +73,7 @@ fn write_account(found: Option<&BackedUpAccount>, folder: &Path, disk: &NodeDisk
 
     let mut page = found.page(ExportCursor::Contacts)?;
     page.xml.push_str(&login::write(&found.login, found.full_name.as_ref(), false));
+    Extraction { time: ticks::wall_clock(), generation: found.login.generation }.write(&mut page.xml);
     for text in LEFT_OUT {
         report.note(Remark::Warning, &found.jid, format!("the file lacks {text}"));
         Element::new("left-out", login::NAMESPACE).with_text(text).write(&mut page.xml, ns::PIE);
@@ -90,9 +95,16 @@ fn write_account(found: Option<&BackedUpAccount>, folder: &Path, disk: &NodeDisk
     Ok(())
 }
 
-fn write_room(found: Option<&BackedUpRoom>, folder: &Path, disk: &NodeDisk, report: &Report) -> Result<(), Failure> {
-    let (found, head) =
-        found.and_then(|found| Some((found, found.room.head()?))).ok_or_else(|| "the backup has no such room".to_owned())?;
+fn write_room(
+    found: Option<&BackedUpRoom>,
+    time: Timestamp,
+    folder: &Path,
+    disk: &NodeDisk,
+    report: &Report,
+) -> Result<(), Failure> {
+    let (found, head) = found
+        .and_then(|found| Some((found, RoomHead { time: Some(time), ..found.room.head()? })))
+        .ok_or_else(|| "the backup has no such room".to_owned())?;
     report.count(Kind::Messages, Fate::Written, room_file::write(folder, &head, disk, |after| Ok(found.page(after)?))?);
     report.count(Kind::Rooms, Fate::Written, 1);
     if found.is_trashed {

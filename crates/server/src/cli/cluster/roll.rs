@@ -5,6 +5,7 @@ use std::net::Ipv6Addr;
 use std::process::Command;
 
 use clap::Args;
+use conclave_node::accounts::source_health::LoginProbe;
 
 use super::drain::{after_drain, await_drained, drain_when_safe, status};
 use super::polling::Timeout;
@@ -24,7 +25,8 @@ restart the node. Examples:
 ssh {host} \"apt-get install -y ./conclave_0.23.0-1_amd64.deb && systemctl restart conclave\"'
 
 The roll stops at the first failure. If you run it again, it starts with the node that it left drained or stopped. With \
---to, it skips nodes that already run that version.";
+--to, it skips nodes that already run that version. While logins by LDAP or tokens fail at one node, it restarts no node where \
+they work.";
 
 #[derive(Args, Debug)]
 pub struct ClusterRoll {
@@ -42,7 +44,9 @@ pub struct ClusterRoll {
 pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let before = status(which)?;
     let mut left = in_turn(&before);
-    let runs_it = |node: &NodeLine| asked.to.as_ref() == Some(&node.version) && node.serves();
+    let had_logins = !before.with_login_probe(LoginProbe::Good).is_empty();
+    let needs_repair = |node: &NodeLine| had_logins && node.login_probe() == Some(LoginProbe::Failed);
+    let runs_it = |node: &NodeLine| asked.to.as_ref() == Some(&node.version) && node.serves() && !needs_repair(node);
     for node in left.extract_if(.., |node| runs_it(node)) {
         say(out, &format!("node {} already runs {}", node.node, node.version))?;
     }
@@ -65,6 +69,9 @@ pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write)
         left.remove(0);
     }
     let after = status(which)?;
+    if had_logins {
+        check_logins(&after)?;
+    }
     say(out, "all nodes are done")?;
     match after.next_feature_level() {
         Some(level) => say(out, &format!("all nodes support feature level {level}; enable it with `conclave cluster upgrade`")),
@@ -75,13 +82,29 @@ pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write)
 /// All nodes of the cluster, in restart order.
 ///
 /// An interrupted `cluster roll` may have left a node drained or stopped. That node comes first, because it blocks all other
-/// drains. Meta's leader comes last, so that meta changes its leader only once.
+/// drains. A node without logins follows. Meta's leader comes last, so that meta changes its leader only once.
 fn in_turn(status: &ClusterStatus) -> Vec<NodeLine> {
     let leader = status.groups.iter().find(|group| group.shard.is_none()).and_then(|group| group.leader);
     let belongs = |node: &&NodeLine| node.is_member() || node.leaves_gradually && !node.is_away();
     let mut nodes: Vec<NodeLine> = status.nodes.iter().filter(belongs).cloned().collect();
-    nodes.sort_by_key(|node| (node.serves(), Some(node.node) == leader, node.node));
+    nodes.sort_by_key(|node| {
+        (node.serves(), node.login_probe() != Some(LoginProbe::Failed), Some(node.node) == leader, node.node)
+    });
     nodes
+}
+
+/// A missing alarm proves nothing just after a start.
+fn have_verdicts(status: &ClusterStatus) -> Result<(), String> {
+    let pending = status.with_login_probe(LoginProbe::Pending);
+    pending.first().map_or(Ok(()), |node| Err(format!("node {node} has yet to probe its sources of logins")))
+}
+
+fn check_logins(status: &ClusterStatus) -> Result<(), CliError> {
+    let Some(&node) = status.with_login_probe(LoginProbe::Failed).first() else { return Ok(()) };
+    Err(CliError::NotNow(format!(
+        "logins fail at node {node}, and `conclave cluster status` says why. Correct its settings, and run the roll again, which \
+         begins there"
+    )))
 }
 
 /// Whether the removal of `node` has ended since the roll began.
@@ -107,7 +130,11 @@ fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut im
     };
 
     if node.serves() {
-        until_or_left(&others_serve, out)?;
+        let status = until_or_left(&|status| others_serve(status).and_then(|()| have_verdicts(status)), out)?;
+        // The new settings may be wrong on all nodes. If logins fail everywhere, a restart takes nothing away.
+        if status.with_login_probe(LoginProbe::Good).contains(&number) {
+            check_logins(&status)?;
+        }
         drain_when_safe(number, timeout, which, out)?;
     }
     if !node.is_away() {
@@ -132,7 +159,7 @@ fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut im
         }
         match &asked.to {
             Some(version) if *version != line.version => Err(format!("node {number} runs {}, not {version}", line.version)),
-            _ => caught_up(status, number),
+            _ => caught_up(status, number).and_then(|()| have_verdicts(status)),
         }
     };
     let status = until_or_left(&is_back, out)?;

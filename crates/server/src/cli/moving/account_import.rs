@@ -10,7 +10,6 @@ use super::account_file::{AccountFile, Entry, USER_BYTES_MAX, User, entries};
 use super::account_survey::Survey;
 use super::message_import::{Receiver, Receivers};
 use super::report::{Fate, Kind, Remark, Report};
-use super::sources::DirectoryCheck;
 use super::{Failure, ask, in_parallel, progress};
 use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::account_moves::{AccountImport, FindUnusedImports, ImportAccount, LoginSource};
@@ -41,7 +40,8 @@ pub(super) struct CheckedAccounts<'a> {
     terms: &'a ImportTerms,
     replaced: BTreeSet<BareJid>,
     source: Option<LoginSource>,
-    directory: DirectoryCheck,
+    /// Whether the operator has named the `replaced` accounts one by one.
+    are_named: bool,
     files: &'a [AccountFile],
     /// The accounts whose messages may follow.
     receivers: Mutex<Receivers>,
@@ -68,6 +68,7 @@ pub(super) fn check<'a>(
             CliError::Refused(format!("--replace-accounts names {name:?}, but no complete file holds that account"))
         })
     };
+    let are_named = replaced.is_some_and(|names| !names.is_empty());
     let replaced = match replaced {
         Some([]) => copies.keys().flatten().cloned().collect(),
         names => names.into_iter().flatten().map(named).collect::<Result<_, _>>()?,
@@ -78,7 +79,7 @@ pub(super) fn check<'a>(
         terms,
         replaced,
         source,
-        directory: DirectoryCheck::default(),
+        are_named,
         files: &survey.files,
         receivers: Mutex::default(),
         fates: Mutex::default(),
@@ -164,11 +165,11 @@ impl CheckedAccounts<'_> {
     }
 
     fn check(&self, jid: BareJid, user: &User) -> Result<(), Failure> {
-        let AccountImport { is_new, differs, mechanisms, losses, omissions, warnings, generation } = self.send(user, true)?;
-        if self.source == Some(LoginSource::Ldap) && !user.has_source {
-            self.directory.look_up(self.node, &user.name, self.report);
+        let AccountImport { is_new, differs, mechanisms, losses, omissions, warnings, generation, is_from_trash } =
+            self.send(user, true)?;
+        if !is_from_trash {
+            self.note_messages(jid, user, generation);
         }
-        self.note_messages(jid, user, generation);
 
         losses.iter().for_each(|loss| self.report.note(Remark::Loss, &user.name, loss));
         omissions.iter().chain(&user.omissions).for_each(|text| self.report.note(Remark::Omission, &user.name, text));
@@ -205,7 +206,8 @@ impl CheckedAccounts<'_> {
             return Err(format!("the account has more than {USER_BYTES_MAX} bytes without its messages").into());
         }
         let replaces = BareJid::parse(&user.name).is_ok_and(|jid| jid.spellings().any(|jid| self.replaced.contains(&jid)));
-        let request = ImportAccount { name: user.name.clone(), user: xml, replaces, dry_run };
+        let request =
+            ImportAccount { name: user.name.clone(), user: xml, replaces, is_named: replaces && self.are_named, dry_run };
         ask(self.node, &request)
     }
 

@@ -8,7 +8,7 @@ use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_muc::moving::{ArchivePage, RoomHead};
 use conclave_xmpp::{BareJid, Element, stanza_text};
 
-use super::folder::{ACCOUNTS, NewFile, ROOMS, files_in};
+use super::folder::{ACCOUNTS, NewFile, check_unused};
 use super::report::{Fate, Kind, Remark, Report};
 use super::{Failure, ask, in_parallel, progress, room_file, terms};
 use crate::admin::Exported;
@@ -55,12 +55,7 @@ enum Server {
 }
 
 pub fn run(asked: &ExportArgs, out: &mut impl Write) -> Result<(), CliError> {
-    // The file of a deleted room or account would bring it back.
-    for dir in [ACCOUNTS, ROOMS].map(|part| asked.folder.join(part)) {
-        if !files_in(&dir)?.is_empty() {
-            return Err(CliError::Refused(format!("{} has files already; name a new folder", dir.display())));
-        }
-    }
+    check_unused(&asked.folder)?;
     let terms = terms(&asked.node)?;
     let report = Report::default();
     let ended = export(asked, &terms, &report);

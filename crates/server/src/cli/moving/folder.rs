@@ -36,6 +36,16 @@ pub(super) fn files_in(dir: &Path) -> Result<Vec<PathBuf>, CliError> {
     Ok(paths)
 }
 
+/// Fails if `folder` has files of an earlier run. An import of the folder would bring a deleted room or account back with them.
+pub(in crate::cli) fn check_unused(folder: &Path) -> Result<(), CliError> {
+    for dir in [ACCOUNTS, ROOMS].map(|part| folder.join(part)) {
+        if !files_in(&dir)?.is_empty() {
+            return Err(CliError::Refused(format!("{} has files already; name a new folder", dir.display())));
+        }
+    }
+    Ok(())
+}
+
 pub(super) fn open(path: &Path) -> Result<XmlFile, String> {
     if path.is_dir() {
         return Err("it is a folder; move its files up".to_owned());

@@ -46,6 +46,9 @@ pub struct ImportArgs {
     /// with all messages. It keeps its options and affiliations, so its present readers can read the older messages
     #[arg(long)]
     merge: bool,
+    /// Also lift bans, open rooms, and give rights to the names of deleted accounts, where the files say so
+    #[arg(long)]
+    widen: bool,
     /// Import the rest, although messages, contacts, blocks, bookmarks or keys would be lost
     #[arg(long)]
     accept_loss: bool,
@@ -98,10 +101,11 @@ fn import(asked: &ImportArgs, folder: &Path, report: &Report) -> Result<(), CliE
     let accounts = account_import::check(node, &terms, &survey, choices, report)?;
     let messages = message_import::check(node, &terms, &survey, &accounts.receivers(), report)?;
 
-    let merger = RoomMerger::new(node, &terms, folder, report)?;
+    let merger = RoomMerger::new(node, &terms, folder, asked.widen, report)?;
     let RoomFiles { merges, others } =
         if asked.merge { merger.check(room_files)? } else { RoomFiles { merges: Vec::new(), others: room_files } };
-    let rooms = room_import::check(node, &terms, &others, report)?;
+    let rooms = room_import::check(node, &terms, &others, asked.widen, report)?;
+    rooms.note_gains();
     rooms.check_space(&terms, messages.bytes())?;
 
     if asked.dry_run {

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use conclave_muc::moving::{ArchivePage, NS, RoomHead};
 use conclave_xmpp::parser::DocumentError;
-use conclave_xmpp::{BareJid, Element, ns};
+use conclave_xmpp::{BareJid, Element, Timestamp, ns};
 
 use super::Failure;
 use super::folder::{self, NewFile, ROOMS, XmlFile};
@@ -51,6 +51,9 @@ impl RoomReader {
         let root = root.ok_or_else(|| self.file.error(format!("the root element is not <room xmlns='{NS}'>")))?;
         let jid = root.attribute("jid").unwrap_or_default();
         let jid = BareJid::parse(jid).map_err(|cause| self.file.error(format!("invalid address {jid:?}: {cause}")))?;
+        let time = root.attribute("time").map(|time| Timestamp::parse(time).ok_or(time)).transpose();
+        let time = time.map_err(|time| self.file.error(format!("invalid time {time:?}")))?;
+
         let mut elements = Vec::new();
         while let Some(element) = self.next_element()? {
             if element.is("result", ns::MAM) {
@@ -59,7 +62,7 @@ impl RoomReader {
             }
             elements.push(element);
         }
-        RoomHead::of(jid, elements).map_err(|what| self.file.error(what))
+        Ok(RoomHead { time, ..RoomHead::of(jid, elements).map_err(|what| self.file.error(what))? })
     }
 
     fn next_element(&mut self) -> Result<Option<Element>, DocumentError> {
@@ -71,7 +74,8 @@ impl RoomWriter {
     /// Begins the file of a room below `folder`.
     pub fn create(folder: &Path, head: &RoomHead, disk: &NodeDisk) -> Result<RoomWriter, CliError> {
         let mut start = String::from("<?xml version='1.0' encoding='UTF-8'?>\n");
-        Element::new("room", NS).with("jid", head.jid.as_str()).write_start(&mut start, "");
+        let time = head.time.map(|time| time.to_string());
+        Element::new("room", NS).with("jid", head.jid.as_str()).with_some("time", time.as_deref()).write_start(&mut start, "");
         let mut writer = RoomWriter(NewFile::create(&folder.join(ROOMS), &head.jid, disk)?);
         writer.0.write(&start)?;
         head.elements().try_for_each(|element| writer.push(element))?;

@@ -27,10 +27,13 @@ pub(super) const RECORD_BYTES: u64 = 256;
 /// A message's time counts as wrong if it is off by more than this. Less can come from a wrong time zone.
 pub(super) const CLOCK_ERROR_MS_MAX: u64 = 24 * 60 * 60 * 1000;
 
+const HELD_BACK: &str = "what would undo a later decision. The rest of the room is imported; --widen imports this too";
+
 /// The rooms that have passed the check.
 pub(super) struct CheckedRooms<'a> {
     node: &'a WhichNode,
     report: &'a Report,
+    widens: bool,
     rooms: Vec<CheckedRoom<'a>>,
 }
 
@@ -38,6 +41,7 @@ struct CheckedRoom<'a> {
     path: &'a Path,
     jid: BareJid,
     fate: Fate,
+    gains: Vec<String>,
     /// The stanza id of the last message that the room had.
     last: String,
     messages: NewMessages,
@@ -58,6 +62,7 @@ pub(super) fn check<'a>(
     node: &'a WhichNode,
     terms: &ImportTerms,
     files: &'a [PathBuf],
+    widens: bool,
     report: &'a Report,
 ) -> Result<CheckedRooms<'a>, CliError> {
     let (bar, by_jid) = (progress::bar("checking rooms", files.len() as u64), Mutex::new(BTreeMap::<_, Vec<_>>::new()));
@@ -66,7 +71,7 @@ pub(super) fn check<'a>(
         let Some((mut head, reader)) = report.settle(Kind::Rooms, path.display(), opened)? else { return Ok(()) };
         head.jid = head.jid.spelt_like(terms.room_domains()).to_bare();
         let name = format!("{} ({})", head.jid, path.display());
-        let checked = report.settle(Kind::Rooms, name, check_room(node, terms, (path, &head, reader), report))?;
+        let checked = report.settle(Kind::Rooms, name, check_room(node, terms, (path, &head, reader), widens, report))?;
         by_jid.locked().entry(head.jid).or_default().extend(checked);
         Ok(())
     })?;
@@ -78,7 +83,7 @@ pub(super) fn check<'a>(
     let rooms: Vec<_> = single.into_iter().flatten().collect();
     let new = rooms.iter().filter(|room| room.fate == Fate::New).count() as u64;
     check_limit("rooms_max", new, terms.rooms_left)?;
-    Ok(CheckedRooms { node, report, rooms })
+    Ok(CheckedRooms { node, report, widens, rooms })
 }
 
 pub(super) fn check_limit(setting: &str, needed: u64, left: u64) -> Result<(), CliError> {
@@ -94,13 +99,14 @@ fn check_room<'a>(
     node: &WhichNode,
     terms: &ImportTerms,
     (path, head, reader): (&'a Path, &RoomHead, RoomReader),
+    widens: bool,
     report: &Report,
 ) -> Result<CheckedRoom<'a>, Failure> {
     if terms.room_domains().all(|ours| ours != head.jid.domain()) {
         let domains = Vec::from_iter(terms.room_domains()).join(" and ");
         return Err(format!("the rooms of this cluster are at {domains}, and domains cannot be renamed").into());
     }
-    let present = take_step(node, head, ImportStep::Check)?;
+    let present = take_step(node, head, ImportStep::Check, widens)?;
     if reader.is_empty() && !head.has_archiving_field() {
         let text = "the file does not say whether the room had an archive, and it gets one here; `conclave room set ROOM \
                     enablearchiving=0` turns it off";
@@ -118,12 +124,16 @@ fn check_room<'a>(
     for danger in &present.dangers {
         report.note(Remark::Refusal, &head.jid, format!("{danger}. The room stays hidden and members-only"));
     }
+    for held in &present.held_back {
+        report.note(Remark::Refusal, format!("{}: {held}", head.jid), HELD_BACK);
+    }
+
     let fate = match present {
         RoomImport { is_new: true, .. } => Fate::New,
         RoomImport { differs: false, .. } if messages.count == 0 => Fate::Unchanged,
         _ => Fate::Changed,
     };
-    Ok(CheckedRoom { path, jid: head.jid.clone(), fate, last: present.last, messages })
+    Ok(CheckedRoom { path, jid: head.jid.clone(), fate, gains: present.gains, last: present.last, messages })
 }
 
 /// The new messages follow the room's last one. If the file no longer has that, they are the ones after its time.
@@ -201,8 +211,9 @@ pub(super) fn check_message(room: &BareJid, result: &Element, ids: &mut HashSet<
     is_new.then_some(imported).ok_or_else(|| "an earlier message has the same id".to_owned())
 }
 
-pub(super) fn take_step(node: &WhichNode, head: &RoomHead, step: ImportStep) -> Result<RoomImport, Failure> {
-    let request = ImportRoom { room: head.jid.to_string(), head: head.to_element().to_string(), step };
+pub(super) fn take_step(node: &WhichNode, head: &RoomHead, step: ImportStep, widens: bool) -> Result<RoomImport, Failure> {
+    let time = head.time.map(|time| time.0);
+    let request = ImportRoom { room: head.jid.to_string(), head: head.to_element().to_string(), step, time, widens };
     // JSON can double the size.
     if request.head.len() >= IMPORT_BYTES_MAX / 2 {
         return Err(format!("the room has more than {} bytes without its archive", IMPORT_BYTES_MAX / 2).into());
@@ -215,6 +226,15 @@ impl CheckedRooms<'_> {
     pub fn check_space(&self, terms: &ImportTerms, other_bytes: u64) -> Result<(), CliError> {
         let bytes: u64 = self.rooms.iter().map(|room| room.messages.bytes).sum();
         check_limit("archive_bytes_max", bytes + other_bytes, terms.archive_bytes_left.unwrap_or(u64::MAX))
+    }
+
+    /// Names everybody who gets rights in a room that has been here before.
+    pub fn note_gains(&self) {
+        for room in &self.rooms {
+            room.gains
+                .iter()
+                .for_each(|gain| self.report.note(Remark::Warning, format!("{}: {gain}", room.jid), "these gain access"));
+        }
     }
 
     /// Counts what [`CheckedRooms::import`] would do.
@@ -242,7 +262,7 @@ impl CheckedRooms<'_> {
     fn import_room(&self, room: &CheckedRoom, bar: &ProgressBar) -> Result<(), Failure> {
         let (mut head, mut reader) = RoomReader::open(room.path)?;
         head.jid = head.jid.spelt_like([room.jid.domain()]).to_bare();
-        let shows_jids = take_step(self.node, &head, ImportStep::Begin)?.shows_jids;
+        let shows_jids = take_step(self.node, &head, ImportStep::Begin, self.widens)?.shows_jids;
         let (mut after, mut left, mut at) = (room.last.clone(), room.messages.count, 0);
         while left > 0 {
             let mut batch =
@@ -262,6 +282,6 @@ impl CheckedRooms<'_> {
             bar.inc(count);
             left -= count;
         }
-        take_step(self.node, &head, ImportStep::Finish).map(drop)
+        take_step(self.node, &head, ImportStep::Finish, self.widens).map(drop)
     }
 }

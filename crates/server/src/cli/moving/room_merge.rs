@@ -3,12 +3,12 @@
 //! The steps for one room are: save its head, close it, export it, write the union with the file, move the room to the trash,
 //! and import the union. The saved files stay until the import has ended, so a repeated command continues after any step.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use conclave_muc::moving::{ImportedMessage, RoomHead};
-use conclave_node::seed;
+use conclave_node::{seed, ticks};
 use conclave_xmpp::{BareJid, Element, Timestamp, ns};
 
 use super::export::{read_head, write_room};
@@ -18,6 +18,7 @@ use super::room_file::{RoomReader, RoomWriter};
 use super::room_import::{self, RECORD_BYTES, check_limit, check_message, expiry_loss, take_step};
 use super::{Failure, ask};
 use crate::admin::call::CliError;
+use crate::admin::operations::affiliations::RoomModerations;
 use crate::admin::operations::cluster::GetClusterStatus;
 use crate::admin::operations::occupants::{RoomKick, RoomOccupants};
 use crate::admin::operations::room_moves::{ImportStep, ImportTerms, ROOM_IN_USE};
@@ -75,6 +76,7 @@ pub(super) struct RoomMerger<'a> {
     report: &'a Report,
     disk: NodeDisk,
     work: PathBuf,
+    widens: bool,
 }
 
 /// What the file of a step holds.
@@ -117,8 +119,14 @@ struct Message {
 }
 
 impl<'a> RoomMerger<'a> {
-    pub fn new(node: &'a WhichNode, terms: &'a ImportTerms, folder: &Path, report: &'a Report) -> Result<Self, CliError> {
-        Ok(RoomMerger { node, terms, report, disk: NodeDisk::of(node)?, work: folder.join(WORK) })
+    pub fn new(
+        node: &'a WhichNode,
+        terms: &'a ImportTerms,
+        folder: &Path,
+        widens: bool,
+        report: &'a Report,
+    ) -> Result<Self, CliError> {
+        Ok(RoomMerger { node, terms, report, disk: NodeDisk::of(node)?, work: folder.join(WORK), widens })
     }
 
     /// Finds the rooms that lack messages of their files. Changes no room.
@@ -193,7 +201,22 @@ impl<'a> RoomMerger<'a> {
 
         check_limit("archive_bytes_max", trial.bytes, self.terms.archive_bytes_left.unwrap_or(u64::MAX))?;
         self.report.note(Remark::Warning, room, WARNING);
+        self.note_mutes(room)?;
         Ok(Some(Work::Whole { added: trial.added }))
+    }
+
+    /// The moderation log has the last change of each account's role.
+    fn note_mutes(&self, room: &BareJid) -> Result<(), Failure> {
+        let log = listing::all(self.node, |after| RoomModerations { room: room.to_string(), after })?;
+        let last = BTreeMap::from_iter(log.iter().filter(|line| line.role.is_some()).map(|line| (&line.jid, line)));
+
+        let now = ticks::unix_seconds().0;
+        for line in last.into_values() {
+            if line.role.as_deref() == Some("visitor") && line.until.is_some_and(|until| until > now) {
+                self.report.note(Remark::Warning, format!("{room}: {}", line.jid), "the merge ends these mutes");
+            }
+        }
+        Ok(())
     }
 
     fn note_skipped(&self, room: &BareJid, count: u64, remark: Remark, text: &str) {
@@ -227,7 +250,7 @@ impl<'a> RoomMerger<'a> {
             return Ok(!self.exists(room)?);
         }
 
-        match take_step(self.node, &head, ImportStep::Check) {
+        match take_step(self.node, &head, ImportStep::Check, self.widens) {
             Ok(_) => Ok(true),
             Err(Failure::Refused(_)) => Ok(false),
             Err(fatal) => Err(fatal),
@@ -236,7 +259,7 @@ impl<'a> RoomMerger<'a> {
 
     /// The present head of the room, without what this or an earlier run has changed to close it.
     fn open_head(&self, room: &BareJid) -> Result<RoomHead, Failure> {
-        let head = read_head(self.node, room)?;
+        let head = RoomHead { time: Some(ticks::wall_clock()), ..read_head(self.node, room)? };
         let saved = self.path(room, Stage::Head);
         if !saved.exists() {
             return Ok(head);
@@ -248,7 +271,7 @@ impl<'a> RoomMerger<'a> {
 
     /// Fails if the import would refuse the head, or if the merge would erase messages that a limit only hides.
     fn check_head(&self, head: &RoomHead) -> Result<(), Failure> {
-        match take_step(self.node, head, ImportStep::Check) {
+        match take_step(self.node, head, ImportStep::Check, self.widens) {
             Err(Failure::Refused(text)) if text == ROOM_IN_USE => {}
             checked => drop(checked?),
         }
@@ -307,7 +330,7 @@ impl<'a> RoomMerger<'a> {
 
     fn import(&self, room: &BareJid, is_dry_run: bool) -> Result<(), Failure> {
         let union = [self.path(room, Stage::Union)];
-        let checked = room_import::check(self.node, self.terms, &union, self.report)?;
+        let checked = room_import::check(self.node, self.terms, &union, self.widens, self.report)?;
         checked.check_space(self.terms, 0)?;
         if is_dry_run {
             checked.count();
@@ -319,7 +342,7 @@ impl<'a> RoomMerger<'a> {
 
         // Until the room has all messages, the union may be their only copy.
         let (head, _) = RoomReader::open(&union[0])?;
-        if room_import::check(self.node, self.terms, &union, &Report::default())?.are_all_unchanged() {
+        if room_import::check(self.node, self.terms, &union, self.widens, &Report::default())?.are_all_unchanged() {
             self.delete(room, &[Stage::Union]);
             return Ok(());
         }

@@ -1,13 +1,8 @@
 //! `--source`: how the accounts of another server's files log in. A name tells nothing: a local `romeo` and the directory's
 //! `romeo` can be two people.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-
-use super::report::{Remark, Report};
-use super::{Failure, ask};
 use crate::admin::call::CliError;
-use crate::admin::operations::account_moves::{LoginSource, LookUpName};
-use crate::args::WhichNode;
+use crate::admin::operations::account_moves::LoginSource;
 
 /// Fails unless `chosen` suits a node with these `sources`. `is_needed` says whether any account's file names no source.
 pub(super) fn check_choice(chosen: Option<LoginSource>, sources: &[LoginSource], is_needed: bool) -> Result<(), CliError> {
@@ -24,37 +19,4 @@ pub(super) fn check_choice(chosen: Option<LoginSource>, sources: &[LoginSource],
         ),
     };
     Err(CliError::Refused(format!("nothing was imported, because {why}")))
-}
-
-/// Finds the accounts whose names the LDAP directory lacks.
-#[derive(Default)]
-pub(super) struct DirectoryCheck {
-    /// Each further lookup could wait for a timeout.
-    has_failed: AtomicBool,
-}
-
-impl DirectoryCheck {
-    pub fn look_up(&self, node: &WhichNode, name: &str, report: &Report) {
-        if self.has_failed.load(Ordering::Relaxed) {
-            return;
-        }
-
-        let cause = match ask(node, &LookUpName { name: name.to_owned() }) {
-            Ok(found) if found.is_in_directory => return,
-            Ok(_) => {
-                let text = "the directory lacks the name, and its next holder would get the account's data; delete or suspend \
-                            the account after the import";
-                return report.note(Remark::Warning, name, text);
-            }
-            Err(Failure::Refused(text)) => text,
-            Err(Failure::Fatal(error)) => error.to_string(),
-        };
-
-        self.has_failed.store(true, Ordering::Relaxed);
-        report.note(
-            Remark::Warning,
-            cause,
-            "the names were not checked against the directory; repeat the dry run when it answers",
-        );
-    }
 }

@@ -23,9 +23,12 @@ use crate::sheet::{self, Row};
 pub struct UserImport {
     /// A CSV file with the columns name and password, and optionally full name (- for standard input)
     file: PathBuf,
+    /// Create local accounts even if the LDAP directory has their names, or does not answer
+    #[arg(long)]
+    local: bool,
 }
 
-pub fn run(UserImport { file }: &UserImport, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
+pub fn run(UserImport { file, local }: &UserImport, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let rows = sheet::read(file).and_then(|text| account_table::rows(&text));
     let rows = rows.and_then(|rows| if rows.is_empty() { Err("no row follows the header".to_owned()) } else { Ok(rows) });
     let rows = rows.map_err(|why| CliError::Refused(format!("cannot import {}: {why}", file.display())))?;
@@ -38,7 +41,8 @@ pub fn run(UserImport { file }: &UserImport, node: &WhichNode, out: &mut impl Wr
     let ended = rows.try_for_each(|Row { line, content }| {
         let line = format!("line {line:width$}");
         let added = content.map_err(Failure::from).and_then(|account| {
-            let fate = add(node, &status.domain, &account.name, &account.password)?;
+            let request = checked(&status.domain, &account, *local)?;
+            let fate = add(node, request, |note| report.note(Remark::Warning, &line, note))?;
             report.count(Kind::Accounts, fate, 1);
 
             // The account works without it, and an older cluster stores none.
@@ -54,21 +58,26 @@ pub fn run(UserImport { file }: &UserImport, node: &WhichNode, out: &mut impl Wr
     report.print(ended, out)
 }
 
-/// Never changes an existing account, or one in the trash.
-fn add(node: &WhichNode, domain: &str, name: &str, password: &str) -> Result<Fate, Failure> {
+fn checked(domain: &str, NewAccount { name, password, .. }: &NewAccount, local: bool) -> Result<UserAdd, String> {
     let name = if name.contains('@') { name.to_owned() } else { format!("{name}@{domain}") };
     // The error does not repeat the name, because a row with swapped cells has the password there.
     let jid = BareJid::parse(&name).ok().map(|jid| jid.spelt_like([domain]).to_bare()).filter(|jid| jid.domain() == domain);
     check_password(&jid.ok_or_else(|| format!("the name is no valid address at {domain}"))?, password)?;
-    let account = || UserPassword { name: name.clone(), password: password.to_owned() };
+    Ok(UserAdd { name, password: password.clone(), local })
+}
 
-    let added = match ask(node, &UserAddNew(account())) {
+/// Never changes an existing account, or one in the trash.
+fn add(node: &WhichNode, request: UserAdd, warn: impl Fn(String)) -> Result<Fate, Failure> {
+    let check = UserCheck(UserPassword { name: request.name.clone(), password: request.password.clone() });
+    let request = UserAddNew(request);
+
+    let added = match ask(node, &request) {
         // A node that does not know the request has no accounts in its trash.
-        Err(Failure::Refused(text)) if text.starts_with("invalid request") => ask(node, &UserAdd(account())).map(drop),
-        added => added.map(drop),
+        Err(Failure::Refused(text)) if text.starts_with("invalid request") => ask(node, &request.0).map(drop),
+        added => added.map(|done| done.effect.notes.into_iter().for_each(warn)),
     };
     match added {
-        Err(Failure::Refused(_)) if ask(node, &UserCheck(account()))?.fits => Ok(Fate::Unchanged),
+        Err(Failure::Refused(_)) if ask(node, &check)?.fits => Ok(Fate::Unchanged),
         added => added.map(|()| Fate::New),
     }
 }

@@ -147,13 +147,22 @@ fn certificate(settings: &Settings, files_url: &str, findings: &mut Findings) {
     }
 }
 
-/// Contacts the directory and the issuer. A failure of theirs is only a warning, because the node would start.
+/// Contacts the directory and the issuer. An outage of theirs is only a warning, because it passes.
 fn logins(settings: &Settings, findings: &mut Findings) -> std::io::Result<()> {
     const TOPIC: &str = "logins";
     let Ok(sources) = Sources::load(settings).inspect_err(|cause| findings.fail(TOPIC, cause)) else { return Ok(()) };
     root_certificates::findings(settings, &sources).into_iter().for_each(|finding| findings.ok_or_warn("trust", finding));
     for finding in block_on(sources.probe())? {
         findings.ok_or_warn(TOPIC, finding);
+    }
+
+    if let Some(directory) = &sources.directory
+        && block_on(directory.admits_nobody())?
+    {
+        findings.fail(
+            TOPIC,
+            "the directory answers, but nobody could log in; check `ldap_base`, `ldap_filter` and `ldap_name_attribute`",
+        );
     }
     Ok(())
 }

@@ -16,6 +16,9 @@ pub struct UserAdmin {
     /// Keep the password of an existing account. Any person or program that knows it can log in to the console
     #[arg(long, conflicts_with = "password_file")]
     pub keep_password: bool,
+    /// Create a local account even if the LDAP directory has this name, or does not answer
+    #[arg(long, conflicts_with_all = ["keep_password", "revoke"])]
+    pub local: bool,
     /// Take the console from the account, and end its console logins and its invitations
     #[arg(long, conflicts_with_all = ["password_file", "keep_password"])]
     pub revoke: bool,
@@ -29,7 +32,7 @@ pub(super) fn run(asked: &UserAdmin, node: &WhichNode) -> Result<String, CliErro
 
     let read = || asked.account.read(Typed::Twice).map(|read| Some(read.password));
     let grant = |password| {
-        let request = GrantAdmin { name: name.clone(), password, keeps_password: asked.keep_password };
+        let request = GrantAdmin { name: name.clone(), password, keeps_password: asked.keep_password, local: asked.local };
         obtain(node, &request)
     };
 
@@ -43,7 +46,10 @@ pub(super) fn run(asked: &UserAdmin, node: &WhichNode) -> Result<String, CliErro
     };
     let done = format!("{account} is a console admin");
     Ok(match url {
-        Some(url) => terminal::line(&format!("{done}; choose the password within a day at")) + &terminal::line(&url),
+        Some(url) => {
+            effect::print_notes(&effect.notes);
+            terminal::line(&format!("{done}; choose the password within a day at")) + &terminal::line(&url)
+        }
         None => effect::line(&done, &effect),
     })
 }

@@ -12,7 +12,7 @@ use crate::admin::operations::lockouts::UserLockout;
 use crate::admin::operations::logins::UserInvite;
 use crate::admin::operations::resets::UserReset;
 use crate::args::{WhichNode, WithJson};
-use crate::cli::listing;
+use crate::cli::{effect, listing};
 use crate::terminal;
 
 /// The light margin that scanners need around a QR code, in modules.
@@ -41,6 +41,8 @@ pub(super) fn invite(WithJson { request, form }: &WithJson<InviteArgs>, node: &W
     if form.json {
         return listing::json(&made);
     }
+
+    effect::print_notes(&made.notes);
 
     // Scripts take the token from the `xmpp:` link, and must not break when `web_url` is set.
     let url = made.url.filter(|_| request.web || stdout().is_terminal());

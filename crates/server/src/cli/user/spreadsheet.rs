@@ -97,13 +97,14 @@ impl SheetArgs {
 
         for row in progress::bar("inviting", invitees.len() as u64).wrap_iter(invitees.iter()) {
             let groups = row.groups.iter().copied().map(WhichGroup::Id).collect();
-            let request = UserInvite { name: row.account.clone(), full_name: row.full_name.clone(), groups };
+            let request = UserInvite { name: row.account.clone(), full_name: row.full_name.clone(), groups, local: false };
             let response = report.settle(Kind::Invitations, subject(row), ask(node, &request));
 
             let stopped =
                 |cause| CliError::Refused(format!("stopped at line {}; repeat the command to go on: {cause}", row.line));
             let Some(made) = response.map_err(stopped)? else { continue };
 
+            made.notes.iter().for_each(|note| report.note(Remark::Warning, subject(row), note));
             file.append(row, &made).map_err(|cause| self.unwritable(&cause))?;
             report.count(Kind::Invitations, Fate::New, 1);
         }

@@ -83,6 +83,8 @@ schemas! {
     CsvText = json_schema!({"type": "string"}), {"contentMediaType": "text/csv", "example": "login,full name\nromeo,Romeo Montague"};
     RowStateName = one_of(&["new", "invited", "exists", "skipped", "wrong"]), {};
     ReasonText = text(REASON.max()), {"description": "The reason shown to the affected users", "example": "spring cleaning"};
+    SuspensionReason = text(crate::admin::operations::suspensions::REASON_CHARS_MAX), {"example": "on leave until May"};
+    LdapFilter = text(conclave_cluster::meta::FILTER_BYTES_MAX), {"minLength": 0, "example": "(memberOf=cn=sales,dc=example,dc=org)"};
     MessageText = text(BODY_CHARS_MAX), {"example": "The garden closes at ten."};
     RoomSubject = text(SUBJECT.max()), {"minLength": 0};
     JsonPayload = json_payload(), {"example": {"closes": "22:00"}};

@@ -1,5 +1,7 @@
 //! Batches of first logins, and the tokens of deleted accounts.
 
+use conclave_xmpp::Timestamp;
+
 use super::*;
 
 const DELETED: u64 = 1_000;
@@ -28,8 +30,10 @@ impl Site {
         self.ask(MetaRequest::Cleared { account: jid(name), cleared }).unwrap();
     }
 
+    /// At the last level whose deletions expire.
     fn with_ann_deleted() -> Site {
         let mut site = Site::new();
+        site.0.apply(&MetaChange::FeatureLevel(21));
         site.admit(login("ann", "1", None), 0);
         site.delete_at("ann", DELETED);
         Site(Meta::read(&site.0.records()).unwrap())
@@ -75,7 +79,10 @@ fn only_the_last_deletion_of_a_token_account_is_kept_until_it_expires() {
     site.delete_at("user", DELETED + WEEK);
     assert_eq!(
         site.stored("token-deletion/"),
-        [wire::meta::records::encode(&MetaChange::TokenDeletion(jid("ann"), Some(UnixSeconds(DELETED + WEEK))))]
+        [wire::meta::records::encode(&MetaChange::UsedName(
+            jid("ann"),
+            Some(UsedName { time: Timestamp((DELETED + WEEK) * 1000), subjects: Vec::new() })
+        ))]
     );
 
     site.admit(login("bob", "2", None), DELETED + 2 * WEEK);

@@ -24,10 +24,13 @@ pub(crate) fn calls() -> Vec<Call> {
             .named("create_group", "group create", "Create a group, with its first members and rooms")
             .gives_or_accepts(json!(example), is_pending)
             .restricts("rooms", ApiRight::Rooms)
+            .restricts("ldap_filter", ApiRight::Settings)
             .fails(&[404, 409, 422]),
         Call::of::<GroupSet>(Verb::Patch, "/groups/{group}", ApiRight::Groups)
             .named("set_group", "group set", "Change the name or options of a group; the others keep their values")
             .gives_or_accepts(json!(example), is_pending)
+            // A filter can ask the directory about any attribute.
+            .restricts("ldap_filter", ApiRight::Settings)
             .fails(&[404, 409, 422]),
         Call::of::<GroupDelete>(Verb::Delete, "/groups/{group}", ApiRight::Groups)
             .named("delete_group", "group del", "Delete a group, which waits in the trash; its accounts and rooms stay")

@@ -99,6 +99,7 @@ fn effect(former: &Team, now: &Team) -> Effect {
         name: (former.name != now.name).then(|| former.name.clone()),
         has_contacts: (former.has_contacts != now.has_contacts).then_some(former.has_contacts),
         takes_ldap: (former.takes_ldap != now.takes_ldap).then_some(former.takes_ldap),
+        ldap_filter: (former.ldap_filter != now.ldap_filter).then(|| former.ldap_filter.clone().unwrap_or_default()),
         ..TeamEdit::default()
     };
     if replaced == TeamEdit::default() { Effect::unless(former == now) } else { Effect::replaced(options(&replaced)) }
@@ -110,6 +111,7 @@ pub(super) fn options(edit: &TeamEdit) -> String {
         edit.name.as_ref().map(|name| format!("name={name:?}")),
         edit.has_contacts.map(|value| format!("contacts={value}")),
         edit.takes_ldap.map(|value| format!("ldap={value}")),
+        edit.ldap_filter.as_ref().map(|filter| format!("ldap_filter={filter:?}")),
     ];
     listed(options.into_iter().flatten())
 }

@@ -21,6 +21,9 @@ pub struct GroupLine {
     pub contacts: bool,
     /// Whether each new LDAP account becomes a member
     pub ldap: bool,
+    /// The filter that decides which LDAP accounts are members. Absent if admins choose them
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ldap_filter: Option<String>,
     /// The number of members
     pub member_count: u64,
     /// The addresses of its rooms
@@ -74,6 +77,7 @@ impl From<&Team> for GroupLine {
             name: team.name.clone(),
             contacts: team.has_contacts,
             ldap: team.takes_ldap,
+            ldap_filter: team.ldap_filter.clone(),
             member_count: team.members.len() as u64,
             rooms: team.rooms.keys().map(BareJid::to_string).collect(),
         }

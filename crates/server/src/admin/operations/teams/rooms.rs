@@ -1,10 +1,10 @@
 //! Checks and creates the rooms of a group.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_cluster::meta::Teams;
-use conclave_muc::service_request::ServiceRequest;
-use conclave_xmpp::{BareJid, Timestamp, is_dot_segment};
+use conclave_muc::service_request::{ADOPTIONS_MAX, ServiceRequest};
+use conclave_xmpp::{BareJid, Timestamp, is_dot_segment, ns};
 
 use crate::admin::rooms::Rooms;
 use crate::admin::{AdminError, Reason};
@@ -59,6 +59,26 @@ pub(super) async fn provide(
         provided.insert(room, created);
     }
     Ok(provided)
+}
+
+/// Those of `accounts` who are plain members of the room, and not through a group.
+pub(super) async fn own_members(
+    rooms: &dyn Rooms,
+    room: &BareJid,
+    accounts: &BTreeSet<BareJid>,
+) -> Result<Vec<BareJid>, AdminError> {
+    let (_, head) = rooms.send(room.as_str(), ServiceRequest::ReadHead).await?;
+    let items = head.iter().flat_map(|head| head.children()).filter(|child| child.is("item", ns::MUC_ADMIN));
+
+    let members = items.filter(|item| item.attribute("affiliation") == Some("member"));
+    Ok(members.filter_map(|item| item.attribute("jid")).map(BareJid::from_stored).filter(|jid| accounts.contains(jid)).collect())
+}
+
+pub(super) async fn adopt(rooms: &dyn Rooms, room: &BareJid, members: &[BareJid]) -> Result<(), AdminError> {
+    for some in members.chunks(ADOPTIONS_MAX) {
+        rooms.send(room.as_str(), ServiceRequest::AdoptMembers(some.to_vec())).await?;
+    }
+    Ok(())
 }
 
 /// The capitalised local part. If a private room's name equals its local part, Dino shows the members' names instead.

@@ -6,11 +6,14 @@ use conclave_cluster::delivery::trash::{self, TrashAnswer, TrashOutcome, TrashRe
 use conclave_cluster::erasure::Limit;
 use conclave_cluster::meta::ApiRight;
 use conclave_cluster::shard::trash::EndCause;
+use conclave_muc::moving::gains;
+use conclave_muc::service_request::ServiceRequest;
 use conclave_node::Node;
 use conclave_node::storage::erasure::ArchiveAt;
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::{BareJid, Feature, ns};
 
 use super::{Kind, Selection, TrashLine, groups, missing, shown_time, silent_home};
+use crate::admin::operations::room_moves::shortened;
 use crate::admin::rooms::Rooms as _;
 use crate::admin::{AdminContext, AdminError, AdminResult};
 
@@ -241,7 +244,21 @@ async fn undo(context: &AdminContext<'_>, trashed: &Trashed) -> Result<String, A
 
     let purges_reach_trash = node.cluster.meta().borrow().has(Feature::RoomTrimming);
     let purges = if purges_reach_trash { "" } else { " Repeat any purge that you have run since its end." };
-    Ok(format!("{room} is back, and is persistent.{groups}{purges}"))
+    let access = regained_access(context, room).await;
+    Ok(format!("{room} is back, and is persistent.{groups}{purges}{access}"))
+}
+
+/// Nobody could take these out of the room while it was in the trash.
+async fn regained_access(context: &AdminContext<'_>, room: &BareJid) -> String {
+    let Ok((_, Some(head))) = context.rooms().send(room.as_str(), ServiceRequest::ReadHead).await else {
+        return " Its affiliations are back too; `conclave room affiliations` lists them.".to_owned();
+    };
+
+    let items = Vec::from_iter(head.into_children().filter(|child| child.is("item", ns::MUC_ADMIN)));
+    match shortened(&gains(&[], &items)).join(", ") {
+        names if names.is_empty() => String::new(),
+        names => format!(" These have access again: {names}."),
+    }
 }
 
 async fn check_rooms_max(node: &Node) -> Result<(), AdminError> {

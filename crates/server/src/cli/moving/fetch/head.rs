@@ -42,7 +42,7 @@ pub(super) fn read(server: &mut OldServer, room: &BareJid, report: &Report) -> R
         answer => answer.map_err(|error| error.failure("cannot read the vCard"))?,
     };
     let vcard = vcard.filter(|vcard| vcard.name() == "vCard" && vcard.children().next().is_some());
-    Ok(Some(RoomHead { jid: room.clone(), form, items, vcard, subject: None }))
+    Ok(Some(RoomHead { jid: room.clone(), form, items, vcard, subject: None, time: None }))
 }
 
 /// The value of `muc#roomconfig_NAME`, if the form has that field.

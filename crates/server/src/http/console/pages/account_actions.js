@@ -4,12 +4,13 @@ import { call, path } from "../api.js";
 import { ask, closeDialogs } from "../ui/dialog.js";
 import { el } from "../ui/dom.js";
 import { checkbox, field, input, text } from "../ui/fields.js";
-import { localPart } from "../ui/format.js";
+import { dateTime, localPart } from "../ui/format.js";
 import { showLink } from "../ui/link.js";
 import { warn } from "../ui/notice.js";
 import { badge, button, row, small } from "../ui/widgets.js";
 
-/** @typedef {{ account: string, source: keyof typeof SOURCES, suspended: boolean, admin: boolean, full_name?: string }} Account */
+/** @typedef {{ last_login?: number, suspended_since?: number, suspension_reason?: string }} Notes */
+/** @typedef {Notes & { account: string, source: keyof typeof SOURCES, suspended: boolean, admin: boolean, full_name?: string }} Account */
 
 export const SOURCES = { password: "Password", ldap: "LDAP", token: "An issuer's token" };
 
@@ -21,8 +22,17 @@ const AFTER_LOCKOUT = [
 ];
 
 /** @param {Account} line */
-export function accountBadges({ suspended, admin }) {
-  return row(suspended ? badge("suspended", "warn") : badge("active"), admin && badge("console admin", "accent"));
+export function accountBadges({ suspended, admin, suspended_since, suspension_reason }) {
+  const badges = row(suspended ? badge("suspended", "warn") : badge("active"), admin && badge("console admin", "accent"));
+  if (!suspended_since) return badges;
+
+  const since = `Since ${dateTime(suspended_since)}`;
+  return [badges, small(suspension_reason ? `${since}: ${suspension_reason}` : since)];
+}
+
+/** @param {Account} line */
+export function lastLogin({ last_login }) {
+  return last_login ? dateTime(last_login) : "None known";
 }
 
 /** @param {Account} line */
@@ -77,9 +87,10 @@ export function suspend(account) {
   ask({
     title: `Suspend ${account}?`,
     text: "Its sessions end, and it cannot log in until you reinstate it. Its data stays.",
+    fields: field("Reason", input("reason"), "Optional. Only admins see it."),
     verb: "Suspend",
     danger: true,
-    submit: () => call("PUT", path`/accounts/${account}/suspension`),
+    submit: (form) => call("PUT", path`/accounts/${account}/suspension`, { reason: text(form, "reason") || undefined }),
     done: `Suspended ${account}.`,
   });
 }

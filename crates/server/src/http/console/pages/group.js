@@ -53,11 +53,12 @@ export function groupPage(id) {
 }
 
 /** @param {Group} group */
-function describe({ members, contacts, ldap }) {
+function describe({ members, contacts, ldap, ldap_filter }) {
   const sentences = [
     `${plural(members.length, "member")}.`,
     contacts ? "Members are each other's contacts." : "Members share only the rooms.",
     ldap ? "New LDAP accounts join." : "",
+    ldap_filter ? `Its LDAP members are those who match ${ldap_filter}.` : "",
   ];
   return sentences.join(" ");
 }

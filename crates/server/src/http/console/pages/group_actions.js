@@ -9,7 +9,7 @@ import { notify, warn } from "../ui/notice.js";
 import { PRIVATE_ROOM, roomNameFields } from "./room_actions.js";
 
 /** @typedef {{ id: number, name: string }} GroupName */
-/** @typedef {{ contacts: boolean, ldap: boolean }} GroupOptions */
+/** @typedef {{ contacts: boolean, ldap: boolean, ldap_filter?: string }} GroupOptions */
 /** @typedef {GroupName & GroupOptions & { member_count: number, rooms: string[] }} GroupLine */
 /** @typedef {{ pending: number[], remaining?: { room: string, jid: string, affiliation: string }[] }} Progress */
 /** @typedef {{ members: string[], rooms: string[], unfit: Record<string, number> }} GroupContent */

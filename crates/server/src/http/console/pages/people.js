@@ -9,7 +9,7 @@ import { messageOf, number, plural, sentence } from "../ui/format.js";
 import { pagedList } from "../ui/loader.js";
 import { notify } from "../ui/notice.js";
 import { button, card, empty, heading, itemLink } from "../ui/widgets.js";
-import { SOURCES, accountActions, accountBadges } from "./account_actions.js";
+import { SOURCES, accountActions, accountBadges, lastLogin } from "./account_actions.js";
 import { invite } from "./invitations.js";
 import { withName } from "./names.js";
 import { deletedAccount, undo } from "./trash.js";
@@ -33,7 +33,7 @@ export function peoplePage() {
 function accountList() {
   const search = searchBox("Name or address", () => list.restart());
   const list = pagedList({
-    columns: ["Account", "Logs in with", "Status", "Actions"],
+    columns: ["Account", "Logs in with", "Last login", "Status", "Actions"],
     fetch(paging) {
       const prefix = search.value.trim();
       return getPage("/accounts", "details", { ...paging, prefix, or_name: may("names") ? prefix : "" });
@@ -50,7 +50,7 @@ function accountList() {
 /** @param {Account} line */
 function accountCells(line) {
   const person = withName(itemLink("people", line.account), line.full_name);
-  return [person, SOURCES[line.source], accountBadges(line), accountActions(line)];
+  return [person, SOURCES[line.source], lastLogin(line), accountBadges(line), accountActions(line)];
 }
 
 function addAccount() {

@@ -6,7 +6,7 @@ import { ask } from "../ui/dialog.js";
 import { localPart, number } from "../ui/format.js";
 import { loader, pagedList } from "../ui/loader.js";
 import { button, card, empty, heading, itemLink, table } from "../ui/widgets.js";
-import { SOURCES, accountActions, accountBadges } from "./account_actions.js";
+import { SOURCES, accountActions, accountBadges, lastLogin } from "./account_actions.js";
 import { removeMember } from "./group_actions.js";
 import { nameTable } from "./names.js";
 import { roomLink } from "./room_actions.js";
@@ -33,7 +33,8 @@ async function summary(account) {
   const line = details.find((line) => line.account === account);
   if (!line) return empty("This account does not exist", "It may have been deleted.");
 
-  return table(["Status", "Logs in with", "Actions"], [[accountBadges(line), SOURCES[line.source], accountActions(line)]]);
+  const cells = [accountBadges(line), SOURCES[line.source], lastLogin(line), accountActions(line)];
+  return table(["Status", "Logs in with", "Last login", "Actions"], [cells]);
 }
 
 /** @param {string} account */

@@ -1,0 +1,239 @@
+//! Asks all servers about many accounts, with one bind at each. A server that fails its probe has no vote.
+
+use std::collections::{BTreeSet, HashMap};
+use std::time::Duration;
+
+use conclave_xmpp::BareJid;
+use futures_util::future::join_all;
+use ldap3::SearchEntry;
+use tokio::time::{Interval, MissedTickBehavior, interval};
+
+use super::Directory;
+use super::connection::{Connection, Search};
+use super::disabled::is_disabled;
+use super::entry::Query;
+
+/// How many accounts one search names. That stays far below the usual limits of 500 or 1,000 entries.
+const ACCOUNTS_PER_SEARCH: usize = 50;
+
+/// The pause between two searches at one server. It leaves a rationed directory most of its capacity for logins.
+const SEARCH_PAUSE: Duration = Duration::from_millis(500);
+
+/// After this many failed searches, a round asks that server no more.
+const FAILURES_MAX: usize = 3;
+
+/// How many entries of a group one search reads. A larger group is searched by names.
+const GROUP_ENTRIES_MAX: i32 = 5_000;
+
+/// An account whose entry a round looks for.
+pub struct Sought<'a> {
+    pub account: &'a BareJid,
+    /// `None` if the account is unbound. Then its name counts.
+    pub subject: Option<&'a str>,
+}
+
+/// What the servers say about an account.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Presence {
+    /// The entry with this subject can log in.
+    Active(String),
+    /// An admin has disabled the entry with this subject.
+    Disabled(String),
+    Missing,
+    /// A search has failed, the name is ambiguous, or an id is unreadable.
+    Unknown,
+    /// The servers disagree.
+    Disputed,
+}
+
+pub struct Round<'a> {
+    directory: &'a Directory,
+    voters: Vec<Voter>,
+    /// In seconds since 1970.
+    now: u64,
+    /// Why the other servers have no vote.
+    pub exclusions: Vec<String>,
+}
+
+struct Voter {
+    connection: Connection,
+    pace: Interval,
+    failures: Vec<String>,
+}
+
+/// What one server has shown.
+#[derive(Default)]
+struct Sightings {
+    /// Whether each entry is disabled, by its subject.
+    by_subject: HashMap<String, bool>,
+    /// The subjects of the entries of each name; `None` for an unreadable one.
+    by_name: HashMap<BareJid, BTreeSet<Option<String>>>,
+    /// Whether an entry has shown no usable name.
+    has_nameless: bool,
+    /// The accounts whose search has failed.
+    unsearched: BTreeSet<BareJid>,
+}
+
+impl Directory {
+    /// Fails unless a server passes its probe. `now` is in seconds since 1970.
+    pub async fn begin_round(&self, now: u64) -> Result<Round<'_>, String> {
+        let servers = self.working_servers().await?;
+        let voters = servers.connections.into_iter().map(Voter::new).collect();
+        Ok(Round { directory: self, voters, now, exclusions: servers.failures })
+    }
+}
+
+impl Round<'_> {
+    /// The presence of each account among the entries that match `group`, or among all. Fails if no server has kept its vote.
+    pub async fn find(&mut self, sought: &[Sought<'_>], group: Option<&str>) -> Result<Vec<Presence>, String> {
+        let (directory, now) = (self.directory, self.now);
+        let answers = join_all(self.voters.iter_mut().map(|voter| voter.look(directory, sought, group, now))).await;
+
+        let mut all_sightings = Vec::new();
+        for (voter, answer) in std::mem::take(&mut self.voters).into_iter().zip(answers) {
+            match answer {
+                Ok(sightings) => {
+                    all_sightings.push(sightings);
+                    self.voters.push(voter);
+                }
+                Err(cause) => self.exclusions.push(cause),
+            }
+        }
+
+        if all_sightings.is_empty() {
+            return Err(self.exclusions.join("; "));
+        }
+        let verdict = |one| all_sightings.iter().map(|sightings| sightings.presence(one)).reduce(agreed);
+        Ok(sought.iter().filter_map(verdict).collect())
+    }
+
+    /// Whether any server has an entry that matches `group`.
+    pub async fn has_entry_in(&self, group: &str) -> Result<bool, String> {
+        let query = &self.directory.query;
+        for voter in &self.voters {
+            let search = Search::sample(query.restricted(&(query.with_any_name() + group)), 1);
+            if !self.directory.search_again(&voter.connection, &search).await?.entries.is_empty() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// The first search that has failed at a server with a vote.
+    pub fn failure(&self) -> Option<&str> {
+        self.voters.iter().find_map(|voter| voter.failures.first()).map(String::as_str)
+    }
+}
+
+/// A person is gone only if no server can log it in.
+fn agreed(one: Presence, other: Presence) -> Presence {
+    match (one, other) {
+        (one, other) if one == other => one,
+        (Presence::Unknown, _) | (_, Presence::Unknown) => Presence::Unknown,
+        (Presence::Missing, disabled @ Presence::Disabled(_)) | (disabled @ Presence::Disabled(_), Presence::Missing) => disabled,
+        _ => Presence::Disputed,
+    }
+}
+
+impl Voter {
+    fn new(connection: Connection) -> Voter {
+        let mut pace = interval(SEARCH_PAUSE);
+        pace.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        Voter { connection, pace, failures: Vec::new() }
+    }
+
+    async fn look(
+        &mut self,
+        directory: &Directory,
+        sought: &[Sought<'_>],
+        group: Option<&str>,
+        now: u64,
+    ) -> Result<Sightings, String> {
+        let query = &directory.query;
+        let mut sightings = Sightings::default();
+
+        if let Some(group) = group
+            && let Ok(entries) = self.search(directory, &(query.with_any_name() + group)).await
+        {
+            sightings.add(query, &entries, now);
+            return directory.probe_again(&self.connection).await.map(|()| sightings);
+        }
+
+        // Directories have an index of names, but seldom one of ids. So only those who seem to be gone are searched by id.
+        let by_name = |one: &Sought| Some(query.named(one.account.local()?));
+        let by_id = |one: &Sought| one.subject.map(|subject| query.with_id(subject));
+        for filter_of in [&by_name as &(dyn Fn(&Sought) -> Option<String> + Sync), &by_id] {
+            let is_open = |one: &&Sought| sightings.presence(one) == Presence::Missing;
+            let open: Vec<_> = sought.iter().filter(is_open).filter_map(|one| Some((one.account, filter_of(one)?))).collect();
+
+            for some in open.chunks(ACCOUNTS_PER_SEARCH) {
+                let any: String = some.iter().map(|(_, filter)| filter.as_str()).collect();
+                match self.search_or_note(directory, &format!("(|{any}){}", group.unwrap_or_default())).await? {
+                    Some(entries) => sightings.add(query, &entries, now),
+                    None => sightings.unsearched.extend(some.iter().map(|(account, _)| BareJid::clone(account))),
+                }
+            }
+        }
+
+        // The server may also have lost its entries during the searches.
+        directory.probe_again(&self.connection).await.map(|()| sightings)
+    }
+
+    /// `None` if only this search has failed. Fails if the server does.
+    async fn search_or_note(&mut self, directory: &Directory, filters: &str) -> Result<Option<Vec<SearchEntry>>, String> {
+        if self.failures.len() >= FAILURES_MAX {
+            return Ok(None);
+        }
+
+        match self.search(directory, filters).await {
+            Ok(entries) => Ok(Some(entries)),
+            Err(cause) => {
+                directory.probe_again(&self.connection).await?;
+                self.failures.push(cause);
+                Ok(None)
+            }
+        }
+    }
+
+    /// Returns all entries that match, or fails.
+    async fn search(&mut self, directory: &Directory, filters: &str) -> Result<Vec<SearchEntry>, String> {
+        self.pace.tick().await;
+        let search = Search::bulk(directory.query.restricted(filters), GROUP_ENTRIES_MAX);
+        let found = directory.search_again(&self.connection, &search).await?;
+
+        let url = &directory.servers[self.connection.server].url;
+        if found.has_more { Err(format!("{url}: a search has met the server's size limit")) } else { Ok(found.entries) }
+    }
+}
+
+impl Sightings {
+    fn add(&mut self, query: &Query, entries: &[SearchEntry], now: u64) {
+        for entry in entries {
+            let subject = query.id(entry).ok();
+            self.by_subject.extend(subject.clone().map(|subject| (subject, is_disabled(entry, now))));
+
+            let names = query.accounts(entry);
+            self.has_nameless |= names.is_empty();
+            for name in names {
+                self.by_name.entry(name).or_default().insert(subject.clone());
+            }
+        }
+    }
+
+    fn presence(&self, sought: &Sought) -> Presence {
+        let of_name = Vec::from_iter(self.by_name.get(sought.account).into_iter().flatten());
+        let subject = match (sought.subject, &of_name[..]) {
+            (Some(subject), _) => Some(subject),
+            (None, [Some(subject)]) => Some(subject.as_str()),
+            (None, []) if !self.has_nameless => None,
+            (None, _) => return Presence::Unknown,
+        };
+
+        match subject.and_then(|subject| self.by_subject.get_key_value(subject)) {
+            Some((subject, false)) => Presence::Active(subject.clone()),
+            Some((subject, true)) => Presence::Disabled(subject.clone()),
+            None if of_name.contains(&&None) || self.unsearched.contains(sought.account) => Presence::Unknown,
+            None => Presence::Missing,
+        }
+    }
+}
