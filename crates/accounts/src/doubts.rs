@@ -26,6 +26,19 @@ impl Doubts {
         new
     }
 
+    /// Returns the doubted accounts that are `in_use`, if they are a minority of those. They have left.
+    ///
+    /// A leader's first round cannot tell a new leaver from former staff in another way.
+    pub fn release(&mut self, in_use: &BTreeSet<BareJid>) -> BTreeSet<BareJid> {
+        let doubted = &self.0 & in_use;
+        if 2 * doubted.len() >= in_use.len() {
+            return BTreeSet::new();
+        }
+
+        self.0 = &self.0 - &doubted;
+        doubted
+    }
+
     /// The doubted accounts.
     pub fn accounts(&self) -> &BTreeSet<BareJid> {
         &self.0
@@ -38,6 +51,15 @@ mod tests {
 
     fn accounts(letters: &str) -> BTreeSet<BareJid> {
         letters.chars().map(|letter| BareJid::from_stored(&format!("{letter}@localhost"))).collect()
+    }
+
+    #[test]
+    fn few_leavers_among_the_accounts_in_use_are_believed() {
+        for (in_use, left) in [("", ""), ("a", ""), ("ax", ""), ("axy", "a")] {
+            let mut doubts = Doubts(accounts("abcd"));
+            assert_eq!(doubts.release(&accounts(in_use)), accounts(left), "{in_use}");
+            assert_eq!(doubts.accounts().len(), 4 - left.len());
+        }
     }
 
     #[test]

@@ -15,6 +15,7 @@ mod compare;
 mod conversations;
 mod crowd;
 mod day;
+mod directory;
 mod etcd;
 mod figures;
 mod first_logins;
@@ -141,6 +142,8 @@ enum What {
     /// Groups on three nodes, up to their limits, while a room of each shard talks. Fails if a member lacks a contact, its bookmark
     /// or its room, or if a message is lost or duplicated
     Teams(teams::Teams),
+    /// The import of 10,000 LDAP accounts, and a round at two servers of OpenLDAP that finds a leaver. Needs slapd
+    Directory(directory::Directory),
     /// The CPU time of a search in 100,000 messages, and what 20 searching clients cost the others, on one node
     Search,
     /// The list of 200 conversations on three nodes with the default limits, with short and long archives. Fails if a count is wrong
@@ -218,6 +221,7 @@ async fn measure(arguments: Arguments) -> Result<()> {
             What::SessionCost(cost) => cost.measure(&clusters).await,
             What::ScaleOut(scale_out) => scale_out.measure(&clusters, rounds(1)).await,
             What::Backend(backend) => backend.measure(&clusters).await,
+            What::Directory(directory) => directory.measure(&clusters).await,
             What::Teams(teams) => teams.measure(&clusters).await,
             What::Search => search::measure(&clusters, rounds(5)).await,
             What::Conversations => conversations::measure(&clusters, rounds(5)).await,

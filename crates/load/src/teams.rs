@@ -9,6 +9,8 @@ use clap::builder::RangedU64ValueParser;
 use clap::{Args, ValueEnum};
 use futures_util::future::try_join_all;
 use futures_util::{StreamExt, TryStreamExt, stream};
+use rustix::process::Signal;
+use tokio::sync::Barrier;
 use tokio::time::{Instant, sleep};
 
 use crate::accounts::{self, CLIENTS_AT_ONCE};
@@ -25,19 +27,22 @@ const NODES: usize = 3;
 /// The time between two messages of a room that talks.
 const TALK_EVERY: Duration = Duration::from_millis(100);
 
+/// The time in which the members of `morning` arrive.
+const MORNING: Duration = Duration::from_secs(30);
+
 #[derive(Args)]
 pub struct Teams {
     /// Only these parts, separated by commas [default: all]
     #[arg(long, value_delimiter = ',', value_name = "PARTS")]
     only: Vec<Part>,
     /// The members of a group with contacts. Each group of `full` leaves one place free
-    #[arg(long, value_name = "NUMBER", default_value_t = 200, value_parser = RangedU64ValueParser::<usize>::new().range(2..=200))]
+    #[arg(long, value_name = "NUMBER", default_value_t = 500, value_parser = RangedU64ValueParser::<usize>::new().range(2..=500))]
     members: usize,
     /// The members of `large`, after its further change
     #[arg(long, value_name = "NUMBER", default_value_t = 5000, value_parser = RangedU64ValueParser::<usize>::new().range(2..=5000))]
     large: usize,
-    /// The groups of `full`. The defaults make 995,000 items
-    #[arg(long, value_name = "NUMBER", default_value_t = 25, value_parser = RangedU64ValueParser::<usize>::new().range(1..=500))]
+    /// The groups of `full`. The defaults make 998,000 items
+    #[arg(long, value_name = "NUMBER", default_value_t = 4, value_parser = RangedU64ValueParser::<usize>::new().range(1..=500))]
     groups: usize,
 }
 
@@ -47,6 +52,10 @@ enum Part {
     Offline,
     /// The same while all members are online, until each has the roster item and the presence of every other
     Online,
+    /// The members of an existing group arrive within 30 s, join its room, and stay
+    Morning,
+    /// The same from one address, under the default limits, with one node down
+    Office,
     /// The largest group without contacts: time, memory, and one further change
     Large,
     /// The same for groups with nearly the most items that a cluster allows
@@ -58,10 +67,14 @@ impl Teams {
         let parts = if self.only.is_empty() { Part::value_variants() } else { self.only.as_slice() };
         let mut table = Table::default();
         for part in parts {
-            let mut run = Run { cluster: clusters.start(NODES).await?, table: &mut table };
+            let has_limits = matches!(part, Part::Office);
+            let cluster = if has_limits { clusters.start_with_limits(NODES, &[]).await } else { clusters.start(NODES).await };
+            let mut run = Run { cluster: cluster?, table: &mut table };
             match part {
                 Part::Offline => run.offline(&Group::nth(0, self.members)).await?,
                 Part::Online => run.online(&Group::nth(0, self.members)).await?,
+                Part::Morning => run.morning(&Group::nth(0, self.members)).await?,
+                Part::Office => run.office(&Group::nth(0, self.members)).await?,
                 Part::Large => run.limit("large", vec![Group { has_contacts: false, ..Group::nth(0, self.large - 1) }]).await?,
                 Part::Full => run.limit("full", (0..self.groups).map(|n| Group::nth(n, self.members - 1)).collect()).await?,
             }
@@ -101,6 +114,26 @@ impl Run<'_> {
         let verify =
             async |_: &MeasuredCluster| try_join_all(members.iter_mut().map(|member| member.verify(group))).await.map(drop);
         self.time("online, all join", verify).await
+    }
+
+    async fn morning(&mut self, group: &Group) -> Result<()> {
+        self.create_accounts(group.members.end).await?;
+        group.create(&self.cluster).await?;
+        self.time("morning", async |cluster| arrive(cluster, group).await.map(drop)).await
+    }
+
+    /// No other room talks, because the limits would slow the talk's one account.
+    async fn office(&mut self, group: &Group) -> Result<()> {
+        self.create_accounts(group.members.end).await?;
+        group.create(&self.cluster).await?;
+
+        self.cluster.signal(NODES, Signal::KILL)?;
+        self.cluster.nodes.retain(|node| node.node != NODES);
+        self.cluster.await_calm().await?;
+
+        let slowest = arrive(&self.cluster, group).await?;
+        self.table.add("office: the slowest from the login into the room", Figure::delay(slowest));
+        Ok(())
     }
 
     async fn limit(&mut self, part: &str, mut groups: Vec<Group>) -> Result<()> {
@@ -168,6 +201,25 @@ impl Run<'_> {
         }
         Ok(talks)
     }
+}
+
+/// The members come one after the other, and read until the last is in the room. Returns the longest time that one has needed.
+async fn arrive(cluster: &MeasuredCluster, group: &Group) -> Result<Duration> {
+    let all_in = &Barrier::new(group.members.len());
+    let arrive = |number: usize| async move {
+        sleep(MORNING.mul_f64(number as f64 / group.members.len() as f64)).await;
+        let began = Instant::now();
+        let mut member = Member::log_in(cluster, number).await?;
+        member.become_available().await?;
+        member.verify(group).await?;
+
+        let needed = began.elapsed();
+        tokio::select! {
+            _ = all_in.wait() => Ok(needed),
+            error = member.read_on() => Err(error),
+        }
+    };
+    Ok(try_join_all(group.members.clone().map(arrive)).await?.into_iter().max().unwrap_or_default())
 }
 
 /// Each member logs in, checks what the group has given it, and logs out.

@@ -14,7 +14,11 @@ fn the_gateway_leaves_a_cut_link_and_only_one_end_may_stop() {
     let components = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&components, "bridge.localhost a-secret-of-the-component\n").unwrap();
     let path = components.path().to_str().unwrap();
-    let cluster = &three(&[("CONCLAVE_COMPONENT_LISTEN", "127.0.0.1:0"), ("CONCLAVE_COMPONENTS_FILE", path), ("CONCLAVE_SITE_ONLY_ROOMS", "false")]);
+    let cluster = &three(&[
+        ("CONCLAVE_COMPONENT_LISTEN", "127.0.0.1:0"),
+        ("CONCLAVE_COMPONENTS_FILE", path),
+        ("CONCLAVE_SITE_ONLY_ROOMS", "false"),
+    ]);
 
     let has_score = |line: &NodeLine| line.figures.as_ref().is_some_and(|figures| figures.score.is_some());
     let status =

@@ -78,7 +78,12 @@ impl Host {
     pub async fn start_cluster(&self, clusters: &Clusters) -> Result<MeasuredCluster> {
         let address = self.address.to_string();
         let secret = self.secret.path().display().to_string();
-        let settings = [("CONCLAVE_ACCOUNTS", "host"), ("CONCLAVE_HOST", &address), ("CONCLAVE_HOST_SECRET_FILE", &secret), ("CONCLAVE_SITE_ONLY_ROOMS", "false")];
+        let settings = [
+            ("CONCLAVE_ACCOUNTS", "host"),
+            ("CONCLAVE_HOST", &address),
+            ("CONCLAVE_HOST_SECRET_FILE", &secret),
+            ("CONCLAVE_SITE_ONLY_ROOMS", "false"),
+        ];
         clusters.start_with(3, &settings).await
     }
 

@@ -1,6 +1,7 @@
 //! The client of a group's member, which checks what it gets.
 
 use std::collections::BTreeSet;
+use std::error::Error;
 
 use tokio::io::AsyncWriteExt;
 
@@ -67,6 +68,15 @@ impl Member {
         }
 
         self.ask(&entering(&room, self.number, 0), "<subject").await.map(drop)
+    }
+
+    /// Reads whatever comes, until that fails.
+    pub async fn read_on(&mut self) -> Box<dyn Error + Send + Sync> {
+        loop {
+            if let Err(error) = self.next().await {
+                return error;
+            }
+        }
     }
 
     /// Sends a stanza, and returns the first one with `mark`.

@@ -37,7 +37,7 @@ pub struct Sought<'a> {
 pub enum Presence {
     /// The entry with this subject can log in.
     Active(String),
-    /// An admin has disabled the entry with this subject.
+    /// An admin has disabled the entry with this subject. For an unbound account, it may also be outside `ldap_filter`.
     Disabled(String),
     Missing,
     /// A search has failed, the name is ambiguous, or an id is unreadable.
@@ -59,6 +59,14 @@ struct Voter {
     connection: Connection,
     pace: Interval,
     failures: Vec<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pass {
+    ByName,
+    ById,
+    /// An unbound account belongs to the holder of its name, even if that may not log in today.
+    OutsideFilter,
 }
 
 /// What one server has shown.
@@ -153,23 +161,28 @@ impl Voter {
         let mut sightings = Sightings::default();
 
         if let Some(group) = group
-            && let Ok(entries) = self.search(directory, &(query.with_any_name() + group)).await
+            && let Ok(entries) = self.search(directory, query.restricted(&(query.with_any_name() + group))).await
         {
-            sightings.add(query, &entries, now);
+            sightings.add(query, &entries, |entry| is_disabled(entry, now));
             return directory.probe_again(&self.connection).await.map(|()| sightings);
         }
 
-        // Directories have an index of names, but seldom one of ids. So only those who seem to be gone are searched by id.
-        let by_name = |one: &Sought| Some(query.named(one.account.local()?));
-        let by_id = |one: &Sought| one.subject.map(|subject| query.with_id(subject));
-        for filter_of in [&by_name as &(dyn Fn(&Sought) -> Option<String> + Sync), &by_id] {
-            let is_open = |one: &&Sought| sightings.presence(one) == Presence::Missing;
-            let open: Vec<_> = sought.iter().filter(is_open).filter_map(|one| Some((one.account, filter_of(one)?))).collect();
+        // Directories have an index of names, but seldom one of ids. So only those who seem to be gone are searched again.
+        for pass in [Pass::ByName, Pass::ById, Pass::OutsideFilter] {
+            let missing = sought.iter().filter(|one| sightings.presence(one) == Presence::Missing);
+            let open: Vec<_> = missing.filter_map(|one| Some((one.account, pass.filter(query, one, group)?))).collect();
 
             for some in open.chunks(ACCOUNTS_PER_SEARCH) {
-                let any: String = some.iter().map(|(_, filter)| filter.as_str()).collect();
-                match self.search_or_note(directory, &format!("(|{any}){}", group.unwrap_or_default())).await? {
-                    Some(entries) => sightings.add(query, &entries, now),
+                let any = format!(
+                    "(|{}){}",
+                    String::from_iter(some.iter().map(|(_, filter)| filter.as_str())),
+                    group.unwrap_or_default()
+                );
+                let is_excluded = pass == Pass::OutsideFilter;
+                let filter = if is_excluded { any } else { query.restricted(&any) };
+
+                match self.search_or_note(directory, filter).await? {
+                    Some(entries) => sightings.add(query, &entries, |entry| is_excluded || is_disabled(entry, now)),
                     None => sightings.unsearched.extend(some.iter().map(|(account, _)| BareJid::clone(account))),
                 }
             }
@@ -180,12 +193,12 @@ impl Voter {
     }
 
     /// `None` if only this search has failed. Fails if the server does.
-    async fn search_or_note(&mut self, directory: &Directory, filters: &str) -> Result<Option<Vec<SearchEntry>>, String> {
+    async fn search_or_note(&mut self, directory: &Directory, filter: String) -> Result<Option<Vec<SearchEntry>>, String> {
         if self.failures.len() >= FAILURES_MAX {
             return Ok(None);
         }
 
-        match self.search(directory, filters).await {
+        match self.search(directory, filter).await {
             Ok(entries) => Ok(Some(entries)),
             Err(cause) => {
                 directory.probe_again(&self.connection).await?;
@@ -196,9 +209,9 @@ impl Voter {
     }
 
     /// Returns all entries that match, or fails.
-    async fn search(&mut self, directory: &Directory, filters: &str) -> Result<Vec<SearchEntry>, String> {
+    async fn search(&mut self, directory: &Directory, filter: String) -> Result<Vec<SearchEntry>, String> {
         self.pace.tick().await;
-        let search = Search::bulk(directory.query.restricted(filters), GROUP_ENTRIES_MAX);
+        let search = Search::bulk(filter, GROUP_ENTRIES_MAX);
         let found = directory.search_again(&self.connection, &search).await?;
 
         let url = &directory.servers[self.connection.server].url;
@@ -206,11 +219,22 @@ impl Voter {
     }
 }
 
+impl Pass {
+    /// `None` if this pass skips the account.
+    fn filter(self, query: &Query, sought: &Sought, group: Option<&str>) -> Option<String> {
+        match (self, sought.subject) {
+            (Pass::ById, subject) => subject.map(|subject| query.with_id(subject)),
+            (Pass::OutsideFilter, subject) if subject.is_some() || group.is_some() => None,
+            (Pass::ByName | Pass::OutsideFilter, _) => sought.account.local().map(|name| query.named(name)),
+        }
+    }
+}
+
 impl Sightings {
-    fn add(&mut self, query: &Query, entries: &[SearchEntry], now: u64) {
+    fn add(&mut self, query: &Query, entries: &[SearchEntry], is_out: impl Fn(&SearchEntry) -> bool) {
         for entry in entries {
             let subject = query.id(entry).ok();
-            self.by_subject.extend(subject.clone().map(|subject| (subject, is_disabled(entry, now))));
+            self.by_subject.extend(subject.clone().map(|subject| (subject, is_out(entry))));
 
             let names = query.accounts(entry);
             self.has_nameless |= names.is_empty();

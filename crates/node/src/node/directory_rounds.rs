@@ -29,15 +29,20 @@ const RETRY_MAX: Duration = Duration::from_secs(30);
 /// The maximum number of bindings in one request. With the longest names and subjects, they fill a quarter of a log entry.
 const BINDINGS_MAX: usize = 256;
 
+/// An account that has logged in within this many seconds counts as in use: a month, which outlasts a holiday.
+const IN_USE_SECONDS: u64 = 30 * 24 * 3600;
+
 /// How many accounts an alarm names. The log names all.
 const EXAMPLES_MAX: usize = 3;
 
-/// What a leader remembers between its rounds. The next leader starts afresh, and comes to the same doubts.
+/// What a leader remembers between its rounds. The next leader starts afresh.
 struct Rounds<'a> {
     node: &'a Node,
     doubts: Doubts,
     group_doubts: BTreeMap<TeamId, Doubts>,
     /// The accounts about which the servers disagreed in the last round.
+    formerly_disputed: BTreeSet<BareJid>,
+    /// The same for the present round.
     disputed: BTreeSet<BareJid>,
     /// The texts for the alarm, from the present round.
     troubles: Vec<String>,
@@ -87,10 +92,17 @@ async fn lead(node: &Node, period: Duration) {
 
 impl Rounds<'_> {
     fn new(node: &Node) -> Rounds<'_> {
-        Rounds { node, doubts: Doubts::default(), group_doubts: BTreeMap::new(), disputed: BTreeSet::new(), troubles: Vec::new() }
+        Rounds {
+            node,
+            doubts: Doubts::default(),
+            group_doubts: BTreeMap::new(),
+            formerly_disputed: BTreeSet::new(),
+            disputed: BTreeSet::new(),
+            troubles: Vec::new(),
+        }
     }
 
-    /// Returns whether a server has worked. If none has, the directory's probe raises the alarm.
+    /// Returns whether the round has come to its end. If no server has passed its probe, the node's own probe raises the alarm.
     async fn make(&mut self, directory: &Directory) -> bool {
         self.troubles.clear();
         let made = self.ask(directory).await;
@@ -98,11 +110,10 @@ impl Rounds<'_> {
             self.node.metrics.dependency_failures.note(Dependency::Ldap);
         }
 
-        match &made {
-            Ok(()) => self.node.outside.set_trouble((!self.troubles.is_empty()).then(|| self.troubles.join(". Also, "))),
-            Err(cause) => debug!("no round of the directory: {cause}"),
+        if made.is_ok() || !self.troubles.is_empty() {
+            self.node.outside.set_trouble((!self.troubles.is_empty()).then(|| self.troubles.join(". Also, ")));
         }
-        made.is_ok()
+        made.inspect_err(|cause| debug!("no round of the directory: {cause}")).is_ok()
     }
 
     async fn ask(&mut self, directory: &Directory) -> Result<(), String> {
@@ -113,41 +124,51 @@ impl Rounds<'_> {
 
         let began = Instant::now();
         let mut round = directory.begin_round(ticks::unix_seconds().0).await?;
-        let searched = self.follow_accounts(&mut round, &meta).await?;
-        self.follow_groups(&mut round).await?;
+        let followed = self.follow(&mut round, &meta).await;
+        if let Some(cause) = followed.as_ref().err().map(String::as_str).or(round.failure()) {
+            self.troubles.push(format!("the cluster cannot tell who has left the directory: {cause}"));
+        }
+        followed?;
 
         for cause in &round.exclusions {
             warn!(name: "directory_server_skipped", "a round of the directory went without one server: {cause}");
         }
-        if let Some(cause) = round.failure() {
-            self.troubles.push(format!("the cluster cannot tell who has left the directory: {cause}"));
-        }
-        debug!(searched, elapsed = ?began.elapsed(), "round of the directory made");
+        debug!(elapsed = ?began.elapsed(), "round of the directory made");
         Ok(())
     }
 
-    /// Returns how many accounts it has searched.
-    async fn follow_accounts(&mut self, round: &mut Round<'_>, meta: &Meta) -> Result<usize, String> {
+    async fn follow(&mut self, round: &mut Round<'_>, meta: &Meta) -> Result<(), String> {
+        self.disputed.clear();
+        self.follow_accounts(round, meta).await?;
+        self.follow_groups(round).await?;
+        self.note_disputes();
+        Ok(())
+    }
+
+    async fn follow_accounts(&mut self, round: &mut Round<'_>, meta: &Meta) -> Result<(), String> {
         // A suspended account has no logins to end, but must not go to the next holder of its name either.
         let is_open = |account: &Account| !account.has_left_source && (!account.is_suspended || account.source.is_unbound_ldap());
         let findings = find(round, ldap_accounts(meta).filter(|(_, account)| is_open(account)).collect(), None).await?;
-        self.note_disputes(&findings);
+        self.disputed.extend(findings.iter().filter(|found| found.presence == Presence::Disputed).map(|found| found.jid.clone()));
         self.bind(&findings).await;
 
-        let is_judged = |found: &&Finding| !found.account.is_suspended && found.presence != Presence::Unknown;
+        // A doubt protects sessions. It would only keep an unbound account open for the next holder of its name.
+        let closes_at_once = |account: &Account| account.source.is_unbound_ldap() && meta.has(Feature::Identities);
+        let is_judged = |found: &&Finding| {
+            !found.account.is_suspended && !closes_at_once(found.account) && found.presence != Presence::Unknown
+        };
         let judged = Vec::from_iter(findings.iter().filter(is_judged));
-        let missing = judged.iter().filter(|found| found.presence == Presence::Missing).map(|found| found.jid.clone());
-        let leavers = self.sift(judged.len(), missing.collect());
+        let leavers = self.sift(&judged, meta);
 
         for found in &findings {
             match &found.presence {
-                Presence::Missing if found.account.is_suspended || leavers.contains(found.jid) => {
+                Presence::Missing if closes_at_once(found.account) || leavers.contains(found.jid) => {
                     self.log_out(found.jid, found.account, "has left the directory").await;
                 }
                 Presence::Disabled(subject) => {
                     let bound = Account { source: Source::Ldap(subject.clone()), ..found.account.clone() };
                     let searched = if meta.has(Feature::Identities) { &bound } else { found.account };
-                    self.log_out(found.jid, searched, "is disabled in the directory").await;
+                    self.log_out(found.jid, searched, "is disabled in the directory, or outside `ldap_filter`").await;
                 }
                 Presence::Active(subject) if meta.check_subject(found.jid, &Source::Ldap(subject.clone())).is_err() => {
                     self.log_out(found.jid, found.account, "has the name of another account's person").await;
@@ -155,7 +176,7 @@ impl Rounds<'_> {
                 _ => {}
             }
         }
-        Ok(findings.len())
+        Ok(())
     }
 
     async fn bind(&self, findings: &[Finding<'_>]) {
@@ -179,9 +200,15 @@ impl Rounds<'_> {
         }
     }
 
-    fn sift(&mut self, searched: usize, missing: BTreeSet<BareJid>) -> BTreeSet<BareJid> {
-        let known = self.doubts.accounts().clone();
-        let leavers = self.doubts.sift(searched, missing);
+    fn sift(&mut self, judged: &[&Finding], meta: &Meta) -> BTreeSet<BareJid> {
+        let now = ticks::unix_seconds();
+        let is_in_use = |jid: &&BareJid| meta.notes_on(jid).last_login.is_some_and(|login| now.since(login) < IN_USE_SECONDS);
+        let in_use = judged.iter().map(|found| found.jid).filter(is_in_use).cloned().collect();
+        let missing = judged.iter().filter(|found| found.presence == Presence::Missing).map(|found| found.jid.clone());
+
+        let (searched, known) = (judged.len(), self.doubts.accounts().clone());
+        let mut leavers = self.doubts.sift(searched, missing.collect());
+        leavers.extend(self.doubts.release(&in_use));
 
         let doubted = self.doubts.accounts();
         for account in doubted.difference(&known) {
@@ -199,20 +226,17 @@ impl Rounds<'_> {
     }
 
     /// Replication explains a disagreement in one round, but not in two.
-    fn note_disputes(&mut self, findings: &[Finding]) {
-        let disputed = findings.iter().filter(|found| found.presence == Presence::Disputed).map(|found| found.jid.clone());
-        let disputed = BTreeSet::from_iter(disputed);
-
-        let lasting = &disputed & &self.disputed;
+    fn note_disputes(&mut self) {
+        let lasting = &self.disputed & &self.formerly_disputed;
         if !lasting.is_empty() {
             self.troubles.push(format!(
-                "the servers of `ldap_urls` disagree about {} LDAP accounts, such as {}, so their logins stay; check the \
+                "the servers of `ldap_urls` disagree about {} LDAP accounts, such as {}, so their logins and groups stay; check the \
                  directory's replication",
                 lasting.len(),
                 examples(&lasting),
             ));
         }
-        self.disputed = disputed;
+        self.formerly_disputed = std::mem::take(&mut self.disputed);
     }
 
     /// Unlike a suspension, this lets the person log in again as soon as the entry is back.

@@ -7,8 +7,8 @@ use conclave_xmpp::{BareJid, Feature};
 use super::cluster::Upgraded;
 use super::cluster_of_node::{ask, own_view};
 
-/// How many people with several accounts an upgrade names. They fit into its response.
-const SHARED_SUBJECTS_MAX: usize = 100;
+/// How many people of each kind an upgrade names. They fit into its response.
+const NAMED_MAX: usize = 100;
 
 pub(super) async fn raise_level(node: &Node) -> Result<Upgraded, String> {
     let before = node.cluster.meta().borrow().clone();
@@ -22,7 +22,8 @@ pub(super) async fn raise_level(node: &Node) -> Result<Upgraded, String> {
 
     let mut notes = Vec::from_iter(may_close.then(|| note_on_rooms(closes_rooms)));
     if brings_defaults {
-        notes.extend(before.accounts().sharing_a_subject().take(SHARED_SUBJECTS_MAX).map(note_on_subject));
+        notes.extend(before.accounts().sharing_a_subject().take(NAMED_MAX).map(note_on_subject));
+        notes.extend(note_on_unclaimed(&before));
     }
     Ok(Upgraded { from, to, notes })
 }
@@ -40,6 +41,22 @@ async fn may_close_rooms(node: &Node) -> bool {
     let status = own_view(node).await;
     let mut members = status.nodes.iter().filter(|line| line.is_member());
     members.all(|line| line.figures.as_ref().is_some_and(|figures| figures.has_only_own_users))
+}
+
+/// The directory has lacked these names at some time, so their present holders may be other people.
+fn note_on_unclaimed(meta: &Meta) -> Option<String> {
+    let is_closed =
+        |jid: &&BareJid| meta.accounts().get(jid).is_some_and(|found| found.has_left_source && found.source.is_unbound_ldap());
+    let closed = Vec::from_iter(meta.accounts().after(None).filter(is_closed).map(|jid| jid.as_str()));
+    let named = closed.get(..NAMED_MAX).unwrap_or(&closed).join(", ");
+
+    (!closed.is_empty()).then(|| {
+        format!(
+            "{} LDAP accounts have never logged in, and the directory has lacked their names. They admit nobody until \
+             `conclave user source NAME ldap --subject ID`: {named}",
+            closed.len()
+        )
+    })
 }
 
 fn note_on_subject(accounts: &[BareJid]) -> String {

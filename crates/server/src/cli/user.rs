@@ -91,6 +91,9 @@ pub struct WithSource {
     /// The id of the person's LDAP entry, or the claim `sub` [default: that of the entry with this name, or of the next token]
     #[arg(long, value_name = "ID", requires = "source")]
     pub subject: Option<String>,
+    /// After a change of `ldap_id_attribute`: replace the subject by that of the entry with this name
+    #[arg(long, requires = "source", conflicts_with = "subject")]
+    pub rebind: bool,
 }
 
 #[derive(Args, Debug)]
@@ -192,9 +195,9 @@ fn rooms(WithJson { request, form }: &WithJson<UserRooms>, node: &WhichNode) -> 
 }
 
 fn source(WithJson { request, form }: &WithJson<WithSource>, node: &WhichNode) -> Result<String, CliError> {
-    let WithSource { name, source, subject } = request.clone();
+    let WithSource { name, source, subject, rebind } = request.clone();
     let shown = match source {
-        Some(source) => obtain(node, &UserSetSource { name, source, subject })?,
+        Some(source) => obtain(node, &UserSetSource { name, source, subject, rebind })?,
         None => obtain(node, &UserSource(WhichAccount { name }))?,
     };
     if form.json {

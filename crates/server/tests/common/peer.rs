@@ -34,8 +34,12 @@ impl Host {
 
     pub fn start_in(&self, dir: TempDir, nodes: &str, settings: &[(&str, &str)]) -> Dev {
         let (address, secret) = (self.listener.local_addr().unwrap().to_string(), self.files.path().join("secret"));
-        let own =
-            [("CONCLAVE_ACCOUNTS", "host"), ("CONCLAVE_HOST", &address), ("CONCLAVE_HOST_SECRET_FILE", secret.to_str().unwrap()), ("CONCLAVE_SITE_ONLY_ROOMS", "false")];
+        let own = [
+            ("CONCLAVE_ACCOUNTS", "host"),
+            ("CONCLAVE_HOST", &address),
+            ("CONCLAVE_HOST_SECRET_FILE", secret.to_str().unwrap()),
+            ("CONCLAVE_SITE_ONLY_ROOMS", "false"),
+        ];
         // The gateway connects at once, and its handshake could time out during a wait for balance.
         CONCLAVE.unbalanced_dev_in(dir, &["--nodes", nodes], &[super::FEW_SHARDS, &own, settings].concat())
     }

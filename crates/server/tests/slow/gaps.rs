@@ -143,7 +143,11 @@ fn three_nodes(settings: &[(&str, &str)]) -> DevServer {
     let file = dir.path().join("components");
     std::fs::write(&file, format!("bridge.localhost {SECRET}")).unwrap();
 
-    let own = [("CONCLAVE_COMPONENTS_FILE", file.to_str().unwrap()), ("CONCLAVE_COMPONENT_LISTEN", "127.0.0.1:0"), ("CONCLAVE_SITE_ONLY_ROOMS", "false")];
+    let own = [
+        ("CONCLAVE_COMPONENTS_FILE", file.to_str().unwrap()),
+        ("CONCLAVE_COMPONENT_LISTEN", "127.0.0.1:0"),
+        ("CONCLAVE_SITE_ONLY_ROOMS", "false"),
+    ];
     DevServer::start_in(dir, 3, &[&own, settings].concat())
 }
 

@@ -88,8 +88,8 @@ impl Meta {
         let taken = Account {
             credentials: credentials.clone().into(),
             resets: account.resets + 1,
-            // Otherwise the next import would bring the old password back.
-            is_imported: false,
+            // Otherwise the next import would bring the old password back. A leaver has none here.
+            is_imported: account.is_imported && account.has_left_source,
             ..account
         };
 

@@ -17,6 +17,8 @@ pub struct Difference {
     pub add: BTreeSet<BareJid>,
     /// The members that no server has in it.
     pub remove: BTreeSet<BareJid>,
+    /// The accounts about which the servers disagree.
+    disputed: BTreeSet<BareJid>,
     /// How many members were searched.
     searched: usize,
 }
@@ -32,6 +34,12 @@ pub async fn try_filter(node: &Node, members: &BTreeSet<BareJid>, filter: &str) 
     }
 
     let difference = compare(&mut round, &node.accounts.meta(), members, filter).await.map_err(LoginError::TryLater)?;
+    if !difference.disputed.is_empty() {
+        let accounts = examples(&difference.disputed);
+        return Err(LoginError::Refused(format!(
+            "the servers of `ldap_urls` disagree on who matches the filter, as about {accounts}"
+        )));
+    }
     round.failure().map_or(Ok(difference), |cause| Err(LoginError::TryLater(cause.to_owned())))
 }
 
@@ -44,6 +52,7 @@ async fn compare(round: &mut Round<'_>, meta: &Meta, members: &BTreeSet<BareJid>
         match found.presence {
             Presence::Active(_) if !is_member && !found.account.has_left_source => difference.add.insert(found.jid.clone()),
             Presence::Missing if is_member => difference.remove.insert(found.jid.clone()),
+            Presence::Disputed => difference.disputed.insert(found.jid.clone()),
             _ => continue,
         };
     }
@@ -57,7 +66,8 @@ impl Rounds<'_> {
 
         for team in meta.teams().iter() {
             let Some(filter) = &team.ldap_filter else { continue };
-            let Difference { add, remove, searched } = compare(round, &meta, &team.members, filter).await?;
+            let Difference { add, remove, disputed, searched } = compare(round, &meta, &team.members, filter).await?;
+            self.disputed.extend(disputed);
             let remove = self.sift_members(team, searched, remove);
 
             // A full group must still lose its leavers.

@@ -93,7 +93,7 @@ struct Planned {
 }
 
 const NOT_IN_DIRECTORY: &str = "the directory lacks the name, so the account is suspended. If its person returns, run \
-    `conclave user source NAME ldap` and `conclave user unsuspend`";
+    `conclave user source NAME ldap --subject ID` and `conclave user unsuspend`";
 
 impl LoginSource {
     /// As in the attribute `source` of `<login/>`, and in `conclave user source`.
@@ -146,12 +146,8 @@ impl Operation for ImportAccount {
 
         let is_named = self.is_named;
         let Planned { mut account, full_name, plan, extraction } = self.plan(node, jid.clone(), present.clone()).await?;
-        match &present {
-            Some(present) if present.trashed.is_some() => {
-                return take_from_trash(context, &jid, present, extraction, dry_run).await;
-            }
-            None if !is_named => check_not_deleted(node, &jid, &account.source, extraction)?,
-            _ => {}
+        if let Some(present) = present.as_ref().filter(|present| present.trashed.is_some()) {
+            return take_from_trash(context, &jid, present, extraction, dry_run).await;
         }
 
         let is_new_source = present.as_ref().is_none_or(|present| present.source != account.source);
@@ -162,6 +158,9 @@ impl Operation for ImportAccount {
         let was_suspended = account.is_suspended;
         node.outside.bind_imported(&jid, &mut account).await?;
         node.accounts.meta().check_subject(&jid, &account.source).map_err(AccountError::Refused)?;
+        if present.is_none() && !is_named {
+            check_not_deleted(node, &jid, &account.source, extraction)?;
+        }
         let is_unknown = account.source.is_unbound_ldap() && (account.has_left_source || account.is_suspended != was_suspended);
 
         let is_renamed = full_name.is_some() && full_name != node.accounts.full_name(&jid);

@@ -1,7 +1,7 @@
 //! Operations on how people get their accounts: outside sources, and invitations.
 
 use clap::{Args, ValueEnum};
-use conclave_accounts::Source;
+use conclave_accounts::{Account, Source};
 use conclave_cluster::meta::{ApiRight, Issuer};
 use conclave_logins::SUBJECT_BYTES_MAX;
 use conclave_node::Node;
@@ -95,6 +95,10 @@ pub struct UserSetSource {
     /// The id of the person's LDAP entry, or the claim `sub`. If omitted, that of the entry with this name, or of the next token
     #[schemars(with = "Option<Subject>")]
     pub subject: Option<String>,
+    /// After a change of `ldap_id_attribute`: replace the subject by that of the entry with this name
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(extend("example" = false, "x-logged" = true))]
+    pub rebind: bool,
 }
 
 impl Operation for UserSetSource {
@@ -120,7 +124,7 @@ impl Operation for UserSetSource {
         let source = match (self.source, self.subject) {
             (SourceKind::Password, None) => Source::Password,
             (SourceKind::Password, Some(_)) => return Err(AdminError::invalid("only the sources ldap and token take a subject")),
-            (SourceKind::Ldap, None) if node.outside.has_ldap() => present_holder(node, &account).await?,
+            (SourceKind::Ldap, None) if node.outside.has_ldap() => present_holder(node, &account, self.rebind).await?,
             (SourceKind::Ldap, subject) => Source::Ldap(subject.unwrap_or_default().to_ascii_lowercase()),
             (SourceKind::Token, None) => Source::Token(String::new()),
             (SourceKind::Token, Some(sub)) => Source::Token(node.outside.token_subject(&sub).ok_or_else(no_issuer)?),
@@ -142,17 +146,22 @@ impl Operation for UserSetSource {
 }
 
 /// The source for an account that is to belong to the entry of its name.
-async fn present_holder(node: &Node, account: &BareJid) -> AdminResult<Source> {
+async fn present_holder(node: &Node, account: &BareJid, rebinds: bool) -> AdminResult<Source> {
     let unknown = || AdminError::invalid(format!("the directory has no entry for {account}; name the entry's id with --subject"));
     let subject = subject_in_directory(node, account).await?.ok_or_else(unknown)?;
 
-    // A script that binds all accounts again must not hand a leaver's data to a newcomer.
     let source = Source::Ldap(subject.clone());
-    let leaver = node.accounts.get(account).filter(|found| found.has_left_source && found.source != source);
-    if leaver.is_some() {
+    let changes_hands = |found: &Account| {
+        let is_bound = matches!(found.source, Source::Ldap(_)) && found.source.subject().is_some();
+        // A script that binds all accounts again must not hand a leaver's data to a newcomer.
+        let may_rebind = rebinds && !found.is_suspended;
+        found.source != source && (found.has_left_source || (is_bound && !may_rebind))
+    };
+
+    if node.accounts.get(account).as_ref().is_some_and(changes_hands) {
         return Err(AdminError::conflict(format!(
-            "the person of {account} has left the directory, and the entry of that name may be another's. To give it the account \
-             with all its messages, add --subject {subject}; for an empty account, delete this one first"
+            "the entry of that name may be another person than that of {account}. To give it the account with all its \
+             messages, add --subject {subject}; for an empty account, erase this one first"
         )));
     }
     Ok(source)

@@ -46,7 +46,7 @@ fn a_round_binds_the_unbound_accounts_with_one_connection_to_each_server() {
     for log in [0, 1].map(|replica| directory.log(replica)) {
         let searches = log.lines().filter(|line| line.contains("(|(uid="));
         let connections = Vec::from_iter(searches.map(|line| line.split(' ').find(|word| word.starts_with("conn=")).unwrap()));
-        assert_eq!(connections, [connections[0]; 2], "{log}");
+        assert_eq!(connections, [connections[0]; 3], "{log}");
     }
 
     entries[59] = Entry::new(61, "clerk59");
