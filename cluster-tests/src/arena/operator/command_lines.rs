@@ -161,6 +161,7 @@ impl Words {
             "DOMAIN" => SERVER.to_owned(),
             "TIME" => "1h".to_owned(),
             "JSON" => "{}".to_owned(),
+            "FILTER" => "(ou=garden)".to_owned(),
             "LEVEL" => "info".to_owned(),
             "RIGHTS" => "rooms".to_owned(),
             "SOURCE" => "local".to_owned(),

@@ -56,7 +56,7 @@ impl Directory {
     /// Checks that a server has not lost its entries since its first probe.
     pub(super) async fn probe_again(&self, connection: &Connection) -> Result<(), String> {
         let found = self.search_again(connection, &self.search_for_sample()).await?;
-        if planted::is(Bug::FirstServerDecides) { Ok(()) } else { self.with_ids(found).map(drop) }
+        self.with_ids(found).map(drop)
     }
 
     async fn try_logins(&self, server: usize) -> Result<String, String> {

@@ -12,6 +12,7 @@ use super::Directory;
 use super::connection::{Connection, Search};
 use super::disabled::is_disabled;
 use super::entry::Query;
+use crate::planted::{self, Bug};
 
 /// How many accounts one search names. That stays far below the usual limits of 500 or 1,000 entries.
 const ACCOUNTS_PER_SEARCH: usize = 50;
@@ -188,6 +189,10 @@ impl Voter {
             }
         }
 
+        if planted::is(Bug::FirstServerDecides) {
+            return Ok(sightings);
+        }
+
         // The server may also have lost its entries during the searches.
         directory.probe_again(&self.connection).await.map(|()| sightings)
     }
@@ -234,7 +239,9 @@ impl Sightings {
     fn add(&mut self, query: &Query, entries: &[SearchEntry], is_out: impl Fn(&SearchEntry) -> bool) {
         for entry in entries {
             let subject = query.id(entry).ok();
-            self.by_subject.extend(subject.clone().map(|subject| (subject, is_out(entry))));
+            if let Some(subject) = &subject {
+                self.by_subject.entry(subject.clone()).or_insert(is_out(entry));
+            }
 
             let names = query.accounts(entry);
             self.has_nameless |= names.is_empty();

@@ -85,6 +85,6 @@ impl Said {
 pub fn with_room() -> (Api, String) {
     let api = Api::start();
     let token = api.token("backend", "rooms,accounts,messages,archive,moderate");
-    assert_eq!(api.ask("POST /v1/rooms", &[&token, JSON], br#"{"name": "inn", "owner": "nell.quickly"}"#).status, 201);
+    assert_eq!(api.ask("POST /v1/rooms", &[&token, JSON], br#"{"name": "inn", "owner": "nell.quickly@localhost"}"#).status, 201);
     (api, token)
 }

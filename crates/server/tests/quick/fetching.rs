@@ -13,7 +13,8 @@ const END: &str = "</stream:stream>";
 fn rooms_are_fetched_from_a_node_and_a_wrong_name_creates_none() {
     let server = DevServer::start();
     let run = |list: &str| fetch(server.dir(), server.c2s, list, &["--ca-file", "ca.pem"]);
-    server.dev.on(1, &["room", "create", ROOM, "roomsecret=thyme", "--affiliate", "spam.example=outcast"]);
+    server.dev.on(1, &["room", "create", ROOM, "roomsecret=thyme"]);
+    server.dev.on(1, &["room", "affiliate", ROOM, "spam.example", "outcast", "--domain"]);
     server.dev.on(1, &["room", "say", ROOM, "first words"]);
     let mut user = server.bind("user", "desk");
     user.ask(&join("brief", "User"), "<subject");

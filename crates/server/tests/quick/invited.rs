@@ -58,10 +58,11 @@ fn an_invitee_chooses_only_a_name_that_the_directory_is_known_to_lack() {
     directory.state().fault = Some(Fault::Closes);
     let answer = attempt(&for_anybody, "bob");
     assert!(answer.contains("type='wait'"), "{answer}");
-    let answer = attempt(&token_of(&["invite", "eve"]), "eve");
+    let answer = attempt(&token_of(&["invite", "eve", "--local"]), "eve");
     assert!(answer.contains("type='result'"), "an admin's choice needs no directory: {answer}");
 
-    *directory.state() = Default::default();
+    directory.state().fault = None;
+    directory.state().matches_names = true;
     let answer = attempt(&for_anybody, "bob");
     assert!(answer.contains("type='result'"), "{answer}");
 }

@@ -254,7 +254,7 @@ fn a_directory_stays_in_charge_of_the_accounts_that_move_to_it() {
     assert!(run(&site, "import --accept-loss --source password", dir.path()).ends_with("accounts: 4 new\n"));
     let _used = site.session("used", "cached");
     expect![[r#"
-        warning: the directory lacks the name, and its next holder would get the account's data; delete or suspend the account after the import
+        warning: the directory lacks the name, so the account is suspended. If its person returns, run `conclave user source NAME ldap --subject ID` and `conclave user unsuspend`
           gone@localhost
         loss: no file has a personal archive, so direct messages stay behind. ejabberd exports none, and no PEP nodes or shared rosters. prosody-migrator leaves out blocklists too; see `conclave import prosody-module`
           PATH/accounts

@@ -126,7 +126,8 @@ fn an_export_a_backup_and_the_export_of_their_import_are_equal() {
     let extracted =
         CONCLAVE.command(&["backup", "extract", "backup", "out", "harbour", "absent"]).current_dir(old.dir()).execute();
     assert!(extracted.stdout.contains("no such room\n  absent@") && !extracted.status.success(), "{extracted:?}");
-    assert!(only_room(&old.dir().join("out")) == exported);
+    let extract = only_room(&old.dir().join("out"));
+    assert!(extract.replacen(&format!(" time='{}'", between(&extract, " time='", "'")), "", 1) == exported);
 
     import(&new, &[&exported], &[]);
     assert!(export(&new) == exported);

@@ -78,11 +78,16 @@ fn an_account_belongs_to_its_subject_until_the_operator_changes_that() {
     assert_eq!(site.user("source ann").success(), "ann@localhost: token, subject 1 of app\n");
     site.user("del ann --now").success();
     ann.until("<stream:error>");
+    assert_eq!([log_in("ann", "2"), log_in("anna", "1")], ["account-disabled"; 2]);
+    site.user("source ann token").success();
     assert_eq!([log_in("ann", "2"), log_in("ann", "1")], ["ann", REFUSED]);
+
+    // The issuer renames the person.
+    assert_eq!([log_in("anne", "2"), site.plain("ann", &key.sign(&claims("anne", "2")))], [REFUSED, "ann"]);
 
     site.user("source root token --subject 7").success();
     assert_eq!([log_in("root", "8"), log_in("root", "7")], [REFUSED, "root"]);
-    assert_eq!(site.user("source local token").success(), "local@localhost: token; the next login sets the subject\n");
+    assert_eq!(site.user("source local token").success(), "local@localhost: token; the next login sets the subject; before: password\n");
     assert_eq!([site.plain("local", "password"), log_in("local", "3"), log_in("local", "4")], [REFUSED, "local", REFUSED]);
     site.user("source local password").success();
     assert_eq!([site.plain("local", "password"), log_in("local", "3")], [REFUSED; 2]);
@@ -91,7 +96,7 @@ fn an_account_belongs_to_its_subject_until_the_operator_changes_that() {
 }
 
 #[test]
-fn a_token_from_before_a_deletion_does_not_create_the_account_again_even_after_a_crash() {
+fn no_token_creates_a_deleted_account_again_even_after_a_crash() {
     let (dir, mut site, key) = with_key_file();
     let mut old = claims("ann", "1");
     old["iat"] = json!(1_000);
@@ -100,9 +105,8 @@ fn a_token_from_before_a_deletion_does_not_create_the_account_again_even_after_a
     site.node.end(Signal::KILL);
 
     let site = Site::start(dir.path(), KEY_FILE);
-    assert_eq!(site.bearer(&key.sign(&old)), REFUSED);
-    site.node.await_said("ann@localhost was deleted, and the token's `iat` is earlier or missing");
-    assert_eq!(site.bearer(&key.sign(&claims("ann", "1"))), "ann");
+    assert_eq!([old, claims("ann", "1")].map(|claims| site.bearer(&key.sign(&claims))), ["account-disabled"; 2]);
+    site.node.await_said("the deleted account ann@localhost had this name");
 }
 
 #[test]
@@ -179,7 +183,11 @@ fn no_source_logs_a_suspended_account_in() {
     assert_eq!([site.plain("ann", "guess"), site.plain("local", "guess")], [REFUSED; 2]);
     site.user("check local").failure();
     let listed: Value = serde_json::from_str(&site.user("list --json").success()).unwrap();
-    assert_eq!(listed[0], json!({"account": "ann@localhost", "source": "ldap", "suspended": true, "admin": false}));
+    assert_eq!(
+        json!([listed[0]["account"], listed[0]["source"], listed[0]["suspended"]]),
+        json!(["ann@localhost", "ldap", true])
+    );
+    assert!(listed[0]["suspended_since"].is_u64());
 }
 
 #[test]

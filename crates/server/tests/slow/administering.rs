@@ -34,7 +34,7 @@ fn people_who_run_the_service_can_do_everything_without_a_client() {
          room affiliations garden
          room occupants garden
          room affiliate garden user3 friend
-         room affiliate garden example.org outcast --reason spam",
+         room affiliate garden example.org outcast --domain --reason spam",
     );
     expect![[r#"
         > room list

@@ -1,6 +1,6 @@
 //! People come, go and change their names in a directory of two OpenLDAP replicas, while an admin works on the cluster.
 //!
-//! `CONCLAVE_PEOPLE_PROGRAM` names another `conclave` to judge, and `CONCLAVE_PEOPLE_SEEDS` how many seeds to run.
+//! `PEOPLE_PROGRAM` names another `conclave` to judge, and `PEOPLE_SEEDS` how many seeds to run.
 
 mod directory;
 mod fixed;
@@ -25,7 +25,7 @@ fn play(steps: &[Step], bug: Option<&str>) -> Vec<String> {
 
 #[test]
 fn nobody_gets_what_is_another_persons_and_who_is_out_stays_out() {
-    let seeds = std::env::var("CONCLAVE_PEOPLE_SEEDS").map_or(2, |seeds| seeds.parse().unwrap());
+    let seeds = std::env::var("PEOPLE_SEEDS").map_or(2, |seeds| seeds.parse().unwrap());
     for seed in 0..seeds {
         let mut world = World::start(None);
         let taken = Vec::from_iter(steps::generated(seed).filter(|step| world.take(*step)).take(STEPS));

@@ -14,7 +14,7 @@ const PEOPLE: usize = 500;
 #[test]
 fn repeating_an_interrupted_run_leaves_each_person_one_link_and_ends_no_saved_one() {
     let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, FEW_SHARDS);
-    server.dev.on(1, &["group", "create", "Staff"]);
+    server.dev.on(1, &["group", "create", "Staff", "--member", "user"]);
 
     let home = tempfile::tempdir().unwrap();
     let rows: Vec<String> = (0..PEOPLE).map(|number| format!("p{number},Person {number},Staff,p{number}@example.com")).collect();
@@ -33,7 +33,7 @@ fn repeating_an_interrupted_run_leaves_each_person_one_link_and_ends_no_saved_on
     assert!(before.lines().count() < PEOPLE, "the command has ended before the kill");
 
     let said = invite_at(2).execute().success();
-    assert!(said.contains("\"Staff\" takes only 200 of 500 people"), "{said}");
+    assert!(said.contains("\"Staff\" takes only 499 of 500 people"), "{said}");
     // The kill loses at most the link that was under way, and the repeat names it.
     assert_eq!(saved().lines().skip(1).count() + usize::from(said.contains("1 skipped")), PEOPLE, "{said}");
 

@@ -128,8 +128,12 @@ fn only_its_source_and_subject_reach_an_account() {
     ] {
         let expected = expected.map(|(seed, source)| Account::new(keys(seed), 0, source));
         assert_eq!(
-            site.account(request.clone())
-                .map(|()| Account { login_version: 0, ..site.0.accounts().get(&ann()).unwrap().clone() }),
+            site.account(request.clone()).map(|()| Account {
+                login_version: 0,
+                resets: 0,
+                reset_version: 0,
+                ..site.0.accounts().get(&ann()).unwrap().clone()
+            }),
             expected,
             "{request:?}"
         );

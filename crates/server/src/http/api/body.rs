@@ -23,6 +23,10 @@ const UNREAD_BYTES_MAX: usize = 1024 * 1024;
 
 /// Reads a request's body and parses it as JSON. Its size limit is that of the same request on the admin socket.
 pub async fn read(call: &Call, headers: &HeaderMap, body: &mut Body) -> Result<Value, Problem> {
+    if body.size_hint().exact() == Some(0) && !call.needs_body() {
+        return Ok(Value::Object(Default::default()));
+    }
+
     let kind = headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
     if !kind.split(';').next().unwrap_or_default().trim().eq_ignore_ascii_case("application/json") {
         let text = "the body must be JSON, with the header Content-Type: application/json";

@@ -222,6 +222,11 @@ impl Call {
         self.fields(CallPart::Body).next().is_some()
     }
 
+    /// The path of a PUT can say all that is needed.
+    pub fn needs_body(&self) -> bool {
+        self.verb != Verb::Put || self.fields(CallPart::Body).any(|field| field.is_required)
+    }
+
     /// Deserializes validated arguments into the request struct. An error is a bug: the schema accepted a value that the struct
     /// rejects.
     pub fn work(&self, arguments: &CallArgs) -> serde_json::Result<Work> {

@@ -66,7 +66,7 @@ fn operation(call: &Call) -> Value {
         operation["security"] = json!([]);
     }
     if call.has_body() {
-        operation["requestBody"] = json!({"required": true, "content": body(call)});
+        operation["requestBody"] = json!({"required": call.needs_body(), "content": body(call)});
     }
     operation
 }

@@ -84,7 +84,7 @@ fn calls_have_examples_that_they_take_and_names_of_their_own() {
 #[test]
 fn what_is_told_to_the_log_has_no_secret() {
     let logged = |id| call(id).loggable(&example(call(id)));
-    assert_eq!(logged("add_account"), r#"name="romeo""#);
+    assert_eq!(logged("add_account"), r#"name="romeo" local=false"#);
     assert_eq!(
         logged("set_affiliation"),
         r#"room="garden" jid="juliet@example.org" affiliation="member" domain=false nick="Juliet" seconds=1"#

@@ -112,7 +112,7 @@ fn refusals_are_alike_and_only_an_admins_password_reaches_the_directory() {
     assert_eq!(api.user_command(&["list"]), "");
     assert!(!directory.state().passwords.contains(&"secret".to_owned()));
 
-    api.user_command(&["add", "bob"]);
+    api.user_command(&["add", "bob", "--local"]);
     api.user_command(&["source", "ann", "ldap"]);
     api.console_admin("ann");
     for (name, password) in [("ann", "wrong"), ("bob", "secret"), ("a b", "secret")] {

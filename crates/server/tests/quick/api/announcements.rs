@@ -97,5 +97,5 @@ fn only_a_console_admin_administers_from_a_client() {
 
     let trail = run(&api, &["audit", "--actor", "ann@"]);
     assert_eq!([": refused", ": done", "still here"].map(|text| trail.matches(text).count()), [4, 4, 0], "{trail}");
-    assert!(trail.ends_with("unsuspend_account jids=[\"bob@localhost\"]: done\n"), "{trail}");
+    assert!(trail.ends_with("reinstate bob@localhost (unsuspend_account jids=[\"bob@localhost\"]): done\n"), "{trail}");
 }

@@ -30,15 +30,15 @@ const COMMANDS: &[(&str, &str)] = &[
     ("user reset ann", r#"create a reset link for the account "ann": done, link "#),
     ("user lockout ann", r#"lock out the devices of the account "ann": done, link "#),
     ("user export ann", r#"export the account "ann": done"#),
-    ("user source ann ldap", r#"set the source of the account "ann" to ldap: done"#),
+    ("user source ann ldap", r#"set the source of the account "ann" to ldap; before: password: done"#),
     ("user del ann", r#"delete the account "ann": done"#),
     ("user invite bob", r#"invite "bob": done, link "#),
     ("user uninvite secret", "withdraw an invitation: refused"),
     ("room create inn roomsecret=secret", "create the room inn with roomsecret: done"),
-    ("room set inn maxusers=secret", "set maxusers of the room inn: refused"),
+    ("room set inn maxusers=many", "set maxusers=many of the room inn: refused"),
     ("room say inn secret", "send a message to the room inn: done"),
     ("room say attic secret --from ann", r#"send a message to the room attic as "ann": refused"#),
-    ("group set Sales --name Trade", r#"set the name or options of the group "Sales" and rename it to "Trade": refused"#),
+    ("group set Sales --name Trade", r#"set name="Trade" of the group "Sales": refused"#),
     ("room messages inn --contains secret", "read the archive of the room inn: done"),
     ("file delete https://localhost/files/secret/secret", "delete a file: refused"),
     ("announce secret", "send an announcement: done"),
@@ -86,7 +86,8 @@ fn every_changing_call_of_an_admin_leaves_one_row_without_secrets() {
 
             let has_row = if method == "get" { PRIVATE_READS.contains(&&**path) } else { !QUESTIONS.contains(&&**path) };
             if has_row {
-                expected.push(json!([operation["operationId"], if said.status < 300 { "done" } else { "refused" }]));
+                let success = if operation["operationId"] == "delete_ban" { "unchanged" } else { "done" };
+                expected.push(json!([operation["operationId"], if said.status < 300 { success } else { "refused" }]));
             }
         }
     }
@@ -100,7 +101,7 @@ fn every_changing_call_of_an_admin_leaves_one_row_without_secrets() {
 
     let text = json!(rows).to_string();
     assert!(text.contains("roomname") && text.contains("address=127.0.0.1"), "{text}");
-    for secret in ["secret", "correct horse", "The garden", "spring cleaning", "22:00", "contains=", "full_name=", "conclave_"] {
+    for secret in ["secret", "correct horse", "The garden closes", "spring cleaning", "22:00", "contains=", "full_name=", "conclave_"] {
         assert!(!text.contains(secret), "{secret}: {text}");
     }
 }
@@ -157,11 +158,11 @@ fn a_row_says_what_a_token_has_destroyed() {
     let file = json!({"url": uploader(&api.node).upload(web(&api.node), b"plan").url}).to_string();
     CONCLAVE.run(&api.node.dir, &["group", "create", "Sales", "--room", "inn"]).success();
 
-    let retention = r#"set archivedays of the room inn, with archivedays="1""#;
-    let purge = r#"begin to retract the messages of "user" from 2020-05-04T00:00:00Z until now in all rooms"#;
+    let retention = "set archivedays=1 of the room inn; before: archivedays=0";
+    let purge = r#"begin to retract the messages of "user" from 2020-05-04T00:00:00Z until now in all rooms; 0 retracted"#;
     let calls = [
         ("POST /v1/files/deletions", file.as_str(), Some("delete a file of user@localhost with 4 bytes")),
-        ("DELETE /v1/groups/1", "", Some(r#"delete the group 1 named "Sales""#)),
+        ("DELETE /v1/groups/1", "", Some(r#"delete the group "Sales""#)),
         ("DELETE /v1/accounts/user/messages?since=2020-05-04T00:00:00Z", "", Some(purge)),
         ("PATCH /v1/rooms/inn", r#"{"options": {"roomname": "Inn"}}"#, None),
         ("PATCH /v1/rooms/inn", r#"{"options": {"archivedays": 1}}"#, Some(retention)),

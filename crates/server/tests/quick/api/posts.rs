@@ -20,8 +20,8 @@ fn a_backend_reserves_nicks_posts_and_mutes() {
     let deep = format!(r#"{{"json": {}{}}}"#, "[".repeat(33), "]".repeat(33));
 
     for (token, request, body, status, part) in [
+        (&all, affiliate, r#"{"affiliation": "outcast"}"#, 422, "could be a domain"),
         (&all, "POST /v1/accounts", r#"{"name": "john.falstaff", "password": "more sack"}"#, 201, ""),
-        (&all, affiliate, r#"{"affiliation": "outcast"}"#, 422, "both an account and a domain"),
         (&all, affiliate, r#"{"affiliation": "outcast", "domain": 1}"#, 400, "#/domain must be true or false"),
         (&all, affiliate, r#"{"affiliation": "outcast", "domain": true}"#, 204, ""),
         (&all, "GET /v1/rooms/inn/affiliations", "", 200, r#""jid":"john.falstaff""#),

@@ -193,13 +193,13 @@ impl World {
 
     fn import_account(&mut self, name: Name) {
         let folder = format!("accounts-{}", name.as_str());
-        let user = format!("<user name='{}'/>", name.as_str());
+        let user = format!("<user name='{}'><archive xmlns='urn:xmpp:pie:0#mam'/></user>", name.as_str());
         self.write(
             &format!("{folder}/accounts/file.xml"),
             &format!("<server-data xmlns='urn:xmpp:pie:0'><host jid='localhost'>{user}</host></server-data>"),
         );
 
-        if self.run(&format!("import {folder} --source ldap --accept-loss")).1.contains("accounts: 1 new") {
+        if self.run(&format!("import {folder} --source ldap")).1.contains("accounts: 1 new") {
             self.model.create(name, self.model.holder(name));
         }
     }

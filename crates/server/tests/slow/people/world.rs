@@ -53,7 +53,7 @@ struct Session {
 
 impl World {
     pub fn start(bug: Option<&str>) -> World {
-        let chosen = std::env::var("CONCLAVE_PEOPLE_PROGRAM").map(|path| Program(path.leak()));
+        let chosen = std::env::var("PEOPLE_PROGRAM").map(|path| Program(path.leak()));
         let program = if bug.is_some() { CONCLAVE_UNDER_TEST } else { chosen.unwrap_or(CONCLAVE) };
         let (dir, directory) = (tempfile::tempdir().unwrap(), Directory::start(&[Entry::new(BYSTANDER, "bystander")]));
 
@@ -155,7 +155,8 @@ impl World {
     }
 
     pub fn await_round(&mut self) {
-        let mut canary = within(LIMIT, "the canary's login", || log_in(self.c2s, "zz", &password_of(CANARY)));
+        let what = format!("the canary's login, after the faults {:?}", self.faults);
+        let mut canary = within(LIMIT, &what, || log_in(self.c2s, "zz", &password_of(CANARY)));
         self.publish(false);
         canary.rest();
         self.publish(true);

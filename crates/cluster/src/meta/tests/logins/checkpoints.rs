@@ -7,7 +7,7 @@ use proptest::collection::vec;
 
 use super::*;
 
-const KINDS: u8 = 26;
+const KINDS: u8 = 27;
 
 /// Every kind succeeds if they come in order.
 fn request(meta: &Meta, kind: u8, choice: u8) -> MetaRequest {
@@ -64,6 +64,7 @@ fn request(meta: &Meta, kind: u8, choice: u8) -> MetaRequest {
             let action = AccountTrashAction::Delete(DeleteOptions { is_final: choice > 1, erases_files: choice == 1 });
             AccountTrashRequest { account: admin, action, now: Timestamp(1), may_change_admins: true }.into()
         }
+        25 => MetaRequest::NoteLogins { accounts: vec![account, jid("user")], now },
         _ => TeamRequest::Delete(team).into(),
     }
 }

@@ -63,8 +63,8 @@ fn each_limit_admits_its_maximum_and_refuses_one_more() {
     for (allowed, request, excess) in [
         (many(500, team("", true, 0..0, 0)), create(true, 0..0, 0), "the cluster would have 501 groups"),
         (many(1, team("", true, 0..0, 50)), create(true, 0..0, 51), "51 rooms"),
-        (many(1, team("", true, 0..200, 0)), TeamRequest::Edit(1, adding(200..201)), "201 members who are contacts"),
-        (many(1, team("", false, 0..201, 0)), TeamRequest::Edit(1, switch_on), "201 members who are contacts"),
+        (many(1, team("", true, 0..500, 0)), TeamRequest::Edit(1, adding(500..501)), "501 members who are contacts"),
+        (many(1, team("", false, 0..501, 0)), TeamRequest::Edit(1, switch_on), "501 members who are contacts"),
         (many(1, team("", false, 0..5000, 0)), TeamRequest::Edit(1, adding(5000..5001)), "5001 members"),
         (many(16, team("", true, 0..1, 0)), create(false, 0..1, 0), "0@example.org would have 17 groups"),
         (overlapping, TeamRequest::Edit(3, adding(501..502)), "0@example.org would have 501 contacts"),
@@ -132,8 +132,8 @@ fn a_late_edit_does_not_reach_a_new_team_of_the_same_name() {
 
 #[test]
 fn a_new_account_joins_its_teams_but_no_full_or_deleted_one() {
-    let mut site = site_of(200);
-    let full = site.create_team(Team { takes_ldap: true, ..team("full", true, 0..200, 0) });
+    let mut site = site_of(500);
+    let full = site.create_team(Team { takes_ldap: true, ..team("full", true, 0..500, 0) });
     let staff = site.create_team(Team { takes_ldap: true, ..team("staff", true, 0..0, 0) });
     let [deleted, sales] = ["deleted", "sales"].map(|name| site.create_team(team(name, true, 0..0, 0)));
 

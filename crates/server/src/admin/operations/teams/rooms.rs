@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_cluster::meta::Teams;
+use conclave_muc::moving::list_items;
 use conclave_muc::service_request::{ADOPTIONS_MAX, ServiceRequest};
-use conclave_xmpp::{BareJid, Timestamp, is_dot_segment, ns};
+use conclave_xmpp::{BareJid, Timestamp, is_dot_segment};
 
 use crate::admin::rooms::Rooms;
 use crate::admin::{AdminError, Reason};
@@ -68,9 +69,9 @@ pub(super) async fn own_members(
     accounts: &BTreeSet<BareJid>,
 ) -> Result<Vec<BareJid>, AdminError> {
     let (_, head) = rooms.send(room.as_str(), ServiceRequest::ReadHead).await?;
-    let items = head.iter().flat_map(|head| head.children()).filter(|child| child.is("item", ns::MUC_ADMIN));
+    let items = head.map(list_items).unwrap_or_default();
 
-    let members = items.filter(|item| item.attribute("affiliation") == Some("member"));
+    let members = items.iter().filter(|item| item.attribute("affiliation") == Some("member"));
     Ok(members.filter_map(|item| item.attribute("jid")).map(BareJid::from_stored).filter(|jid| accounts.contains(jid)).collect())
 }
 

@@ -6,11 +6,11 @@ use conclave_cluster::delivery::trash::{self, TrashAnswer, TrashOutcome, TrashRe
 use conclave_cluster::erasure::Limit;
 use conclave_cluster::meta::ApiRight;
 use conclave_cluster::shard::trash::EndCause;
-use conclave_muc::moving::gains;
+use conclave_muc::moving::{gains, list_items};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::Node;
 use conclave_node::storage::erasure::ArchiveAt;
-use conclave_xmpp::{BareJid, Feature, ns};
+use conclave_xmpp::{BareJid, Feature};
 
 use super::{Kind, Selection, TrashLine, groups, missing, shown_time, silent_home};
 use crate::admin::operations::room_moves::shortened;
@@ -254,8 +254,7 @@ async fn regained_access(context: &AdminContext<'_>, room: &BareJid) -> String {
         return " Its affiliations are back too; `conclave room affiliations` lists them.".to_owned();
     };
 
-    let items = Vec::from_iter(head.into_children().filter(|child| child.is("item", ns::MUC_ADMIN)));
-    match shortened(&gains(&[], &items)).join(", ") {
+    match shortened(&gains(&[], &list_items(head))).join(", ") {
         names if names.is_empty() => String::new(),
         names => format!(" These have access again: {names}."),
     }
