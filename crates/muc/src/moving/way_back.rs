@@ -64,7 +64,7 @@ impl LaterDecisions<'_> {
 pub(super) fn keep_closed(file: &mut RoomConfig, present: &RoomConfig, service: &Service, held_back: &mut Vec<String>) {
     let is_site_only = |config: &RoomConfig| config.site_only.unwrap_or(service.site_only_rooms);
     let mut holds = |opens: bool, option: &str| {
-        held_back.extend(opens.then(|| format!("the file's `{option}`, which would open the room")));
+        held_back.extend(opens.then(|| format!("the file's `{option}`, which opens the room")));
         opens
     };
 

@@ -205,7 +205,7 @@ fn source(WithJson { request, form }: &WithJson<WithSource>, node: &WhichNode) -
     }
     let subject = match (shown.subject, shown.has_left) {
         (Some(subject), false) => format!(", subject {subject}"),
-        (Some(subject), true) => format!(", subject {subject}; has left the directory"),
+        (Some(subject), true) => format!(", subject {subject}; gone or disabled in the directory"),
         (None, false) => "; the next login sets the subject".to_owned(),
         (None, true) => "; the directory lacked the name, so nobody can log in until you set the source again".to_owned(),
     };

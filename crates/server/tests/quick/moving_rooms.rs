@@ -246,3 +246,62 @@ fn a_merge_names_the_purged_messages_that_it_does_not_bring_back() {
     let said = admin.succeeds(&format!("import --merge {folder}"), "left out: messages that were retracted or purged here");
     assert!(said.contains("messages: 1 skipped") && !export(&server).contains("regretted"), "{said}");
 }
+
+/// A quiet room of `user`, with `user2` and `user3` as members.
+fn inn(is_private: bool) -> String {
+    let item =
+        |name, rank| format!("<item xmlns='http://jabber.org/protocol/muc#admin' jid='{name}@localhost' affiliation='{rank}'/>");
+    format!(
+        "<room xmlns='urn:conclave:room:1' jid='inn@conference.localhost'><x xmlns='jabber:x:data' type='form'>\
+         <field var='muc#roomconfig_membersonly'><value>{}</value></field><field var='muc#roomconfig_enablearchiving'>\
+         <value>1</value></field></x>{}{}{}</room>",
+        u8::from(is_private),
+        item("user", "owner"),
+        item("user2", "member"),
+        item("user3", "member"),
+    )
+}
+
+#[test]
+fn an_import_undoes_no_later_decision_unless_it_widens_and_says_so() {
+    let server = server();
+    let run = |words: &str| server.dev.on(1, &Vec::from_iter(words.split(' ')));
+    import(&server, &[inn(false)], &[]);
+    for decision in [
+        "room affiliate inn user2 outcast",
+        "room set inn membersonly=1",
+        "room affiliate inn user3 none",
+        "user del user3 --now",
+    ] {
+        run(decision);
+    }
+
+    let decisions = ["the end of the ban of user2@localhost", "the file's `membersonly`", "user3@localhost as member"];
+    let held = import(&server, &[inn(false)], &[]);
+    assert!(held.starts_with("exit status: 1") && decisions.iter().all(|decision| held.contains(decision)), "{held}");
+    assert!(held.contains("rooms: 1 unchanged"), "{held}");
+
+    let widened = import(&server, &[inn(false)], &["--widen"]);
+    assert!(widened.starts_with("exit status: 0") && widened.contains("user2@localhost (member)"), "{widened}");
+    let trail = run("audit");
+    assert!(decisions.iter().all(|decision| widened.contains(decision) && trail.contains(decision)), "{widened}{trail}");
+    assert!(!run("room affiliations inn").contains("outcast"));
+}
+
+#[test]
+fn a_group_adopts_the_imported_memberships_of_its_members() {
+    let server = server();
+    let run = |words: &str| server.dev.on(1, &Vec::from_iter(words.split(' ')));
+    import(&server, &[inn(true)], &[]);
+    run("group create Regulars --member user --member user2");
+    assert!(run("group attach Regulars inn").contains("membership of their own (1)"));
+
+    let mut member = server.bind("user2", "desk");
+    member.enter("inn", "Two");
+    assert!(run("group attach Regulars inn --adopt").contains("the group's now: 1"));
+    member.say("inn", "still here");
+
+    run("group remove Regulars user2");
+    let listed = run("room affiliations inn");
+    assert_eq!(["user@", "user2@", "user3@"].map(|name| listed.contains(name)), [true, false, true], "{listed}");
+}

@@ -87,7 +87,10 @@ fn an_account_belongs_to_its_subject_until_the_operator_changes_that() {
 
     site.user("source root token --subject 7").success();
     assert_eq!([log_in("root", "8"), log_in("root", "7")], [REFUSED, "root"]);
-    assert_eq!(site.user("source local token").success(), "local@localhost: token; the next login sets the subject; before: password\n");
+    assert_eq!(
+        site.user("source local token").success(),
+        "local@localhost: token; the next login sets the subject; before: password\n"
+    );
     assert_eq!([site.plain("local", "password"), log_in("local", "3"), log_in("local", "4")], [REFUSED, "local", REFUSED]);
     site.user("source local password").success();
     assert_eq!([site.plain("local", "password"), log_in("local", "3")], [REFUSED; 2]);

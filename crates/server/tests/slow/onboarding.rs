@@ -69,7 +69,7 @@ fn an_admin_invites_two_people_who_talk_while_a_node_dies() {
     RawClient::after(server.dev.address(1, "c2s"), 4, "bob", "phone").ask(&join(&room, "bob"), "<registration-required");
 
     // The dead node took this request.
-    admin.does("findInTrail", &["admin@", &format!("name=\"{GROUP}")]);
+    admin.does("findInTrail", &["admin@", &format!("create the group \"{GROUP}")]);
 
     admin.does("lockOut", &["bob"]);
     admin.does("inviteFromSheet", &[GROUP, MARKUP]);

@@ -236,7 +236,7 @@ fn check_imported_room(c2s: SocketAddr) {
 /// An import changes only a room and an account that are still marked as imported. A login of the account would prevent that.
 fn check_second_import(node: &Path) {
     let dir = tempfile::tempdir().unwrap();
-    let run = |command| CONCLAVE.at(node, &[command]).arg(dir.path()).execute().success();
+    let run = |command| CONCLAVE.at(node, &[command, "--accept-loss"]).arg(dir.path()).execute().success();
     run("export");
     for file in ["accounts", "rooms"].into_iter().flat_map(|kind| files_in(&dir.path().join(kind))) {
         let text = fs::read_to_string(&file).unwrap();

@@ -59,8 +59,10 @@ impl Failure {
     /// The failure for both an unknown user name and a wrong password. It has no text, so a client cannot tell the two apart.
     pub(crate) const REJECTED: Failure = Failure { condition: FailureCondition::NotAuthorized, text: None };
 
-    pub(crate) const SUSPENDED: Failure =
-        Failure { condition: FailureCondition::AccountDisabled, text: Some("an administrator has suspended this account") };
+    pub(crate) const SUSPENDED: Failure = Failure {
+        condition: FailureCondition::AccountDisabled,
+        text: Some("an administrator has suspended or deleted this account"),
+    };
 
     pub(crate) const THROTTLED: Failure = Failure {
         condition: FailureCondition::TemporaryAuthFailure,

@@ -14,7 +14,7 @@ use super::account_moves::LoginSource;
 use super::in_time;
 use crate::admin::room_actions::{NotDone, ask_with_retries};
 use crate::admin::rooms::Rooms;
-use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Exported, Operation, Query, Reason, RoomChanged};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Exported, Operation, Query, Reason, RoomChanged, changes};
 
 /// The most remarks of one kind about one room, and the most characters of each. Together they fit into a response.
 const REMARKS_MAX: usize = 200;
@@ -84,7 +84,7 @@ pub struct RoomImport {
     pub losses: Vec<String>,
     /// Why the room stays closed.
     pub dangers: Vec<String>,
-    /// What the file has, but a later decision contradicts.
+    /// What the file has, but a later decision contradicts. With `widens`, it is imported all the same.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub held_back: Vec<String>,
     /// Who gets rights in a room that has been here before.
@@ -182,6 +182,13 @@ impl Operation for ImportRoom {
                 }
             }
         }
+        // The last step may find none, because the first has applied them.
+        if self.widens && self.step == ImportStep::Begin {
+            shortened(&plan.held_back)
+                .iter()
+                .for_each(|what| changes::record(node, &format!("import into the room {room} {what}")));
+        }
+
         let has_been_here = finished.is_some() || self.time.is_some();
         let gains = if has_been_here { plan.gains(finished.as_ref()) } else { Vec::new() };
         let (is_new, mark) = (present.is_none(), present.map(|(_, mark)| mark).unwrap_or_default());
@@ -212,7 +219,13 @@ impl ImportRoom {
         let planned = spawn_blocking(move || {
             let erasure_of = |jid: &BareJid| jid.spellings().find_map(|jid| Some(meta.used_name(&jid)?.time));
             let later = LaterDecisions { present: finished.as_ref(), erasure_of: &erasure_of };
-            ImportPlan::of(&file, if widens { LaterDecisions::NONE } else { later }, &context).map(|plan| (plan, context))
+            let mut plan = ImportPlan::of(&file, later, &context)?;
+            if widens && !plan.held_back.is_empty() {
+                let held_back = plan.held_back;
+                plan = ImportPlan::of(&file, LaterDecisions::NONE, &context)?;
+                plan.held_back = held_back;
+            }
+            Ok::<_, String>((plan, context))
         });
         planned.await.map_err(|cause| AdminError::unavailable(cause.to_string()))?.map_err(AdminError::invalid)
     }

@@ -30,6 +30,9 @@ pub struct AccountLine {
     pub source: SourceKind,
     /// Whether its logins are refused
     pub suspended: bool,
+    /// Whether a round has found its entry in the directory gone or disabled, and nobody has logged in since
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_left: bool,
     /// Whether it is a console admin
     #[serde(default)]
     pub admin: bool,
@@ -58,6 +61,7 @@ impl AccountLine {
             account: jid.to_string(),
             source: SourceKind::of(&account.source),
             suspended: account.is_suspended,
+            has_left: account.has_left_source,
             admin: account.is_admin,
             full_name,
             last_login: last_login.map(|time| time.0),
@@ -127,7 +131,9 @@ impl Operation for UserSuspend {
 
         let former_reason = node.accounts.meta().notes_on(&account).suspension.and_then(|suspension| suspension.reason);
         let mut done = set_suspended(context, &account, true).await?;
-        done.effect.unchanged &= self.reason.is_none() || self.reason == former_reason;
+        if self.reason.is_some() && self.reason != former_reason {
+            done.effect = former_reason.map(|reason| Effect::replaced(format!("{reason:?}"))).unwrap_or_default();
+        }
 
         node.hub.tell_push(&account, PushRequest::Revoke(account.clone(), None)).await;
         if !done.effect.unchanged {
@@ -158,7 +164,13 @@ impl Operation for UserUnsuspend {
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Done> {
-        set_suspended(context, &context.node().accounts.account(&self.0.name)?, false).await
+        let account = context.node().accounts.account(&self.0.name)?;
+        let mut done = set_suspended(context, &account, false).await?;
+
+        if context.node().accounts.get(&account).is_some_and(|found| found.has_left_source) {
+            done.effect.notes.push(format!("the directory must admit {account} too; see `conclave user source {account}`"));
+        }
+        Ok(done)
     }
 }
 

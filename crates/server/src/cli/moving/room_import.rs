@@ -29,6 +29,8 @@ pub(super) const CLOCK_ERROR_MS_MAX: u64 = 24 * 60 * 60 * 1000;
 
 const HELD_BACK: &str = "what would undo a later decision. The rest of the room is imported; --widen imports this too";
 
+const WIDENED: &str = "--widen undoes these later decisions";
+
 /// The rooms that have passed the check.
 pub(super) struct CheckedRooms<'a> {
     node: &'a WhichNode,
@@ -125,7 +127,8 @@ fn check_room<'a>(
         report.note(Remark::Refusal, &head.jid, format!("{danger}. The room stays hidden and members-only"));
     }
     for held in &present.held_back {
-        report.note(Remark::Refusal, format!("{}: {held}", head.jid), HELD_BACK);
+        let (remark, text) = if widens { (Remark::Warning, WIDENED) } else { (Remark::Refusal, HELD_BACK) };
+        report.note(remark, format!("{}: {held}", head.jid), text);
     }
 
     let fate = match present {

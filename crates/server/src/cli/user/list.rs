@@ -53,6 +53,7 @@ fn described(line: &AccountLine) -> String {
     let time = |seconds: u64| utc(seconds.saturating_mul(1000));
     let mut facts = vec![source_name(line.source).to_owned()];
     facts.extend(line.admin.then(|| "console admin".to_owned()));
+    facts.extend(line.has_left.then(|| "gone or disabled in the directory".to_owned()));
     facts.push(line.last_login.map_or("no known login".to_owned(), |login| format!("last login {}", time(login))));
 
     if line.suspended {

@@ -154,6 +154,7 @@ async fn audited(
 async fn log_in(node: &Node, client: RemoteEnd, verified: Verified) -> Result<Reply, Problem> {
     let token = new_secret();
     let login = checked(verified, ApiToken::digest_of(&token));
+    node.outside.note_login(&login.account);
     let logged_in = LoggedIn { token, account: login.account.to_string(), expires: login.until().0 };
     node.accounts.ask_console(ConsoleRequest::LogIn(login)).await.map_err(failure)?;
 

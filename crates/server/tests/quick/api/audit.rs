@@ -101,7 +101,9 @@ fn every_changing_call_of_an_admin_leaves_one_row_without_secrets() {
 
     let text = json!(rows).to_string();
     assert!(text.contains("roomname") && text.contains("address=127.0.0.1"), "{text}");
-    for secret in ["secret", "correct horse", "The garden closes", "spring cleaning", "22:00", "contains=", "full_name=", "conclave_"] {
+    for secret in
+        ["secret", "correct horse", "The garden closes", "spring cleaning", "22:00", "contains=", "full_name=", "conclave_"]
+    {
         assert!(!text.contains(secret), "{secret}: {text}");
     }
 }

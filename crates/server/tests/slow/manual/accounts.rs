@@ -53,15 +53,13 @@ fn follow_last_link(site: &mut Site, printed: &str, password: &str) {
 
 pub fn suspend(site: &mut Site, section: &Section) {
     let printed = site.run(1, &section.script("user suspend").with("romeo", "mercutio"));
-    assert!(printed.contains("\"suspended\": true"), "{printed}");
+    assert!(printed.contains("suspended since") && printed.contains("on leave until May"), "{printed}");
 }
 
 pub fn delete(site: &mut Site, section: &Section) {
     let mut client = site.cluster.node(1).bind("mercutio", "phone");
     let script = section.script("user passwd").with("NAME", "mercutio");
     site.run(1, &format!("{SET_PASSWORD}{}", &*script));
-
-    site.run(1, &section.script("session end").with("JID", "mercutio@localhost"));
     client.until("</stream:stream>");
 
     for (command, is_listed) in [("user del", false), ("trash undo", true)] {

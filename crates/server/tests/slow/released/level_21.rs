@@ -44,7 +44,7 @@ fn check_direct_messages(c2s: SocketAddr) {
 
 fn check_wish_for_copies(node: &Path) {
     let dir = tempfile::tempdir().unwrap();
-    CONCLAVE.at(node, &["export"]).arg(dir.path()).execute().success();
+    CONCLAVE.at(node, &["export", "--accept-loss"]).arg(dir.path()).execute().success();
 
     let mut rooms = files_in(&dir.path().join("rooms")).into_iter().map(|file| fs::read_to_string(file).unwrap());
     let room = rooms.find(|room| room.contains("study@conference.localhost")).unwrap();

@@ -9,7 +9,7 @@ import { showLink } from "../ui/link.js";
 import { warn } from "../ui/notice.js";
 import { badge, button, row, small } from "../ui/widgets.js";
 
-/** @typedef {{ last_login?: number, suspended_since?: number, suspension_reason?: string }} Notes */
+/** @typedef {{ has_left?: boolean, last_login?: number, suspended_since?: number, suspension_reason?: string }} Notes */
 /** @typedef {Notes & { account: string, source: keyof typeof SOURCES, suspended: boolean, admin: boolean, full_name?: string }} Account */
 
 export const SOURCES = { password: "Password", ldap: "LDAP", token: "An issuer's token" };
@@ -22,8 +22,9 @@ const AFTER_LOCKOUT = [
 ];
 
 /** @param {Account} line */
-export function accountBadges({ suspended, admin, suspended_since, suspension_reason }) {
-  const badges = row(suspended ? badge("suspended", "warn") : badge("active"), admin && badge("console admin", "accent"));
+export function accountBadges({ suspended, admin, has_left, suspended_since, suspension_reason }) {
+  const state = suspended ? "suspended" : has_left && "out of the directory";
+  const badges = row(state ? badge(state, "warn") : badge("active"), admin && badge("console admin", "accent"));
   if (!suspended_since) return badges;
 
   const since = `Since ${dateTime(suspended_since)}`;

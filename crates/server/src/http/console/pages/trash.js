@@ -36,7 +36,7 @@ const HOUR_SECONDS = 3600;
 
 export function trashPage() {
   // A search measures nothing.
-  const search = searchBox("The whole name of an item", () => list.restart());
+  const search = searchBox("A whole name", () => list.restart());
   const name = () => search.value.trim();
 
   const temporary = checkbox("Show temporary rooms", "temporary");
@@ -54,8 +54,8 @@ export function trashPage() {
     /** @param {TrashItem} item */
     cells: (item) => cells(item, name() || !KINDS[item.kind].hasSize ? "" : sizeOf(item)),
     whenEmpty: () =>
-      name()
-        ? empty("The trash has no item of this name")
+      name() || kind.value
+        ? empty(`The trash has no item of this ${name() ? "name" : "kind"}`)
         : empty("The trash is empty", "The text of retracted messages never gets here."),
   });
 
