@@ -169,7 +169,7 @@ impl Directory {
             }
             Ok(found)
         };
-        self.failover.ask(servers, |server| attempt(server)).await.map_err(LoginError::TryLater)
+        self.failover.ask(servers, &attempt).await.map_err(LoginError::TryLater)
     }
 
     async fn search_at(&self, server: usize, search: &Search) -> Result<Found, String> {

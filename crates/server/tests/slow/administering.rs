@@ -48,7 +48,7 @@ fn people_who_run_the_service_can_do_everything_without_a_client() {
         conclave: hill@conference.localhost: colour is not a room configuration field; valid fields are roomname, roomdesc, lang, persistentroom, publicroom, membersonly, allowinvites, getmemberlist, passwordprotectedroom, roomsecret, maxusers, moderatedroom, whois, presencebroadcast, allowpm, forwardmentions, changesubject, slow_mode_duration, historylength, defaulthistorymessages, enablearchiving, archivedays, archivemessages, keeparchive, reservednick, showoccupants, contactjid, logs, guests, siteonly
         (failed)
         > room set garden roomdesc=Tea whois=anyone
-        garden@conference.localhost changed
+        garden@conference.localhost changed; before: roomdesc="", whois=moderators
         > room set garden whois=nobody
         conclave: garden@conference.localhost: muc#roomconfig_whois must be one of: moderators, anyone
         (failed)
@@ -63,8 +63,8 @@ fn people_who_run_the_service_can_do_everything_without_a_client() {
         > room affiliate garden user3 friend
         conclave: garden@conference.localhost: unknown affiliation "friend"; use owner, admin, member, outcast or none
         (failed)
-        > room affiliate garden example.org outcast --reason spam
-        garden@conference.localhost: the affiliation of example.org is outcast now
+        > room affiliate garden example.org outcast --domain --reason spam
+        garden@conference.localhost: the affiliation of example.org is outcast now; before: no affiliation
     "#]].assert_eq(&made);
 
     let mut owner = server.bind("user", "spade");

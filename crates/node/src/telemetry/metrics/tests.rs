@@ -78,6 +78,8 @@ fn every_metric_has_a_name_a_type_and_a_help() {
         # TYPE conclave_remote_removals counter
         # HELP conclave_messages_dropped Messages of strangers that were dropped, because an error would tell who is offline.
         # TYPE conclave_messages_dropped counter
+        # HELP conclave_reports Valid reports of spam.
+        # TYPE conclave_reports counter
         # HELP conclave_reports_skipped Reports of spam that were malformed or repeated, or missed a receiver.
         # TYPE conclave_reports_skipped counter
         # HELP conclave_verdicts_waived Guarded messages that were allowed because the backend failed.
@@ -122,6 +124,8 @@ fn every_metric_has_a_name_a_type_and_a_help() {
         # TYPE conclave_shard_rooms gauge
         # HELP conclave_shard_occupants Occupants in this node's replica of the shard, including detached ones.
         # TYPE conclave_shard_occupants gauge
+        # HELP conclave_shard_trashed Rooms and files in the trash of this node's replica of the shard.
+        # TYPE conclave_shard_trashed gauge
         # HELP conclave_log_disk_bytes Size of all segments of the Raft log.
         # TYPE conclave_log_disk_bytes gauge
         # UNIT conclave_log_disk_bytes bytes
