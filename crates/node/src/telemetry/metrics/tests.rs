@@ -280,6 +280,10 @@ fn shards_and_log_are_asked_at_every_reading() {
         # TYPE conclave_shard_occupants gauge
         conclave_shard_occupants{shard="3"} 12
         conclave_shard_occupants{shard="4"} 0
+        # HELP conclave_shard_trashed Rooms and files in the trash of this node's replica of the shard.
+        # TYPE conclave_shard_trashed gauge
+        conclave_shard_trashed{shard="3"} 0
+        conclave_shard_trashed{shard="4"} 0
     "##]]
     .assert_eq(&lines(&metrics, "conclave_shard_"));
     metrics.register_log(Box::new(|| LogStats { disk_bytes: 4096, syncs: 17, ..LogStats::default() }));
