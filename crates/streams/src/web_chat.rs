@@ -21,6 +21,33 @@ const JAVASCRIPT: &str = "text/javascript; charset=utf-8";
 /// The policy of all files but the page. An SVG file could otherwise run scripts when a browser opens it as a document.
 const FILE_POLICY: &str = "default-src 'none'; sandbox";
 
+struct Script {
+    path: &'static str,
+    text: &'static str,
+}
+
+macro_rules! embed {
+    ($($path:literal,)*) => {
+        &[$(Script { path: $path, text: include_str!(concat!("web_chat/", $path)) }),*]
+    };
+}
+
+const PLUGIN: &[Script] = embed![
+    "conclave.js",
+    "conclave/common.js",
+    "conclave/history.js",
+    "conclave/lists.js",
+    "conclave/login.js",
+    "conclave/logout.js",
+    "conclave/nicks.js",
+    "conclave/omemo.js",
+    "conclave/reading.js",
+    "conclave/references.js",
+    "conclave/resumption.js",
+    "conclave/rooms.js",
+    "conclave/sending.js",
+];
+
 pub struct WebChat {
     /// By their paths below `/chat/`. The page has the empty path.
     assets: BTreeMap<String, Asset>,
@@ -36,14 +63,10 @@ impl WebChat {
         let websocket_url = settings.websocket.url.clone();
         let html = page::html(settings.domain.as_str(), settings.service_domain.as_str(), websocket_url.as_deref());
         assets.insert(String::new(), Asset::new("text/html; charset=utf-8", html.into()));
-        for (name, media_type, text) in [
-            ("conclave.css", "text/css; charset=utf-8", include_str!("web_chat/conclave.css")),
-            ("conclave.js", JAVASCRIPT, include_str!("web_chat/conclave.js")),
-            ("conclave-logout.js", JAVASCRIPT, include_str!("web_chat/conclave-logout.js")),
-            ("conclave-nicks.js", JAVASCRIPT, include_str!("web_chat/conclave-nicks.js")),
-            ("conclave-reading.js", JAVASCRIPT, include_str!("web_chat/conclave-reading.js")),
-        ] {
-            assets.insert(name.to_owned(), Asset::new(media_type, text.into()));
+        let style = include_str!("web_chat/conclave.css");
+        assets.insert("conclave.css".to_owned(), Asset::new("text/css; charset=utf-8", style.into()));
+        for Script { path, text } in PLUGIN {
+            assets.insert((*path).to_owned(), Asset::new(JAVASCRIPT, (*text).into()));
         }
 
         Ok(Some(WebChat { assets, websocket_url }))

@@ -1,10 +1,12 @@
-// The part of the plugin that makes Converse use the nicks that groups give.
+// Makes Converse use the nicks that groups give.
+
+export const PATCHES = [followBookmarkedNicks, fallBackToLoginName];
 
 /**
  * Converse keeps the nick with which it first joined, and writes it into the bookmark at each join. That would undo a new name.
  * @param {Client} client
  */
-export function followBookmarkedNicks({ api, state }) {
+function followBookmarkedNicks({ api, state }) {
   /** @param {Model<{ jid: string }>} roomOrBookmark */
   function follow(roomOrBookmark) {
     const jid = roomOrBookmark.get("jid");
@@ -36,7 +38,7 @@ export function followBookmarkedNicks({ api, state }) {
  * If a full name is taken in a room, Converse looks for a number in it, and joins as "NaN".
  * @param {Client} client
  */
-export function fallBackToLoginName({ exports }) {
+function fallBackToLoginName({ exports }) {
   const { prototype } = exports.MUC;
   const { onNicknameClash } = prototype;
 

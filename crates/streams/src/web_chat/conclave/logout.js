@@ -1,16 +1,36 @@
-// Takes the messages that an archive can give back out of the browser when a session ends. Converse would keep them all.
-// Its own `clear_cache_on_logout` would turn OMEMO off.
+// Takes the login, and the messages that an archive can give back, out of the browser when a session ends.
 
 /** Begins the key under which Converse lists the stored messages of a chat or a room. */
 const MESSAGE_LIST = "converse.messages-";
 
 const ARCHIVES = "urn:xmpp:mam:2";
 
+export const PATCHES = [forgetLoginWithSession, forgetArchivedMessages, keepEnterKey];
+
+/**
+ * Converse keeps the password and its stored keys when it stops reconnecting, whatever the cause. A reload would log in with them.
+ * @param {Client} client
+ */
+function forgetLoginWithSession({ api, state }) {
+  api.listen.on("clearSession", () => {
+    api.settings.set({ password: "" });
+    localStorage.removeItem("conversejs-session-jid");
+
+    // Each later status of this connection would store the keys again.
+    const connection = api.connection.get();
+    delete connection?.scram_keys;
+    delete connection?.pass;
+
+    state.login_info?.destroy();
+    delete state.login_info;
+  });
+}
+
 /**
  * Encrypted messages stay, because they decrypt only once. So do those that no archive has.
  * @param {Client} client
  */
-export function forgetArchivedMessages({ api, storage }) {
+function forgetArchivedMessages({ api, storage }) {
   let archivesAll = false;
 
   async function readPreferences() {
@@ -38,6 +58,17 @@ export function forgetArchivedMessages({ api, storage }) {
 
   api.listen.on("connected", readPreferences);
   api.listen.on("disconnected", forget);
+}
+
+/**
+ * A confirmation takes the Enter key of the whole window, and never gives it back. The form after a logout would ignore the key.
+ * The dialog has a listener of its own.
+ */
+function keepEnterKey() {
+  document.addEventListener("show.bs.modal", ({ target }) => {
+    const dialog = /** @type {HTMLElement & { onKeyDown: EventListener }} */ (target);
+    if (dialog.matches("converse-confirm-modal")) window.removeEventListener("keydown", dialog.onKeyDown);
+  });
 }
 
 /**

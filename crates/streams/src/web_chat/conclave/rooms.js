@@ -1,0 +1,76 @@
+// Gets the user into rooms: bookmarked, linked and new ones.
+
+import { sleep } from "./common.js";
+
+/** The pauses before the attempts to join a newly bookmarked room. Together they outlast a failover of the room's shard. */
+const JOIN_PAUSES_SECONDS = [0, 1, 2, 4, 8, 16, 32];
+
+const BOOKMARKS = "urn:xmpp:bookmarks:1";
+
+export const PATCHES = [subscribeToBookmarks, joinBookmarkedRooms, keepEventHandlers, openLinkedRoom];
+
+/**
+ * Converse asks for the events of XEP-0048, but parses only those of XEP-0402. A group's new room would wait for the next login.
+ * @param {Client} client
+ */
+function subscribeToBookmarks({ api }) {
+  api.listen.on("addClientFeatures", () => api.disco.own.features.add(`${BOOKMARKS}+notify`));
+}
+
+/**
+ * Converse stays out of a room that has once removed or refused it. And a group's bookmark can arrive before the membership.
+ * @param {Client} client
+ */
+function joinBookmarkedRooms({ api, state }) {
+  /** @param {Element} item */
+  async function join({ id }) {
+    for (const seconds of JOIN_PAUSES_SECONDS) {
+      await sleep(seconds);
+
+      const room = state.chatboxes.get(id);
+      const status = room?.session?.get("connection_status");
+      if (status === converse.ROOMSTATUS.ENTERED || !api.connection.authenticated()) return;
+      if (status === converse.ROOMSTATUS.DISCONNECTED && state.bookmarks?.get(id)?.get("autojoin")) room?.rejoin?.();
+    }
+  }
+
+  /** @param {Element} event */
+  function onEvent(event) {
+    const isOwn = event.getAttribute("from") === api.connection.get().authzid;
+    if (isOwn) event.querySelectorAll("items > item").forEach(join);
+    return true;
+  }
+
+  // `keepEventHandlers` carries this handler to later connections.
+  api.listen.on("connected", () => api.connection.get().addHandler(onEvent, BOOKMARKS, "message", "headline"));
+}
+
+/**
+ * Converse listens for new bookmarks and OMEMO devices only on its first connection. The handler for devices has no filter.
+ * @param {Client} client
+ */
+function keepEventHandlers({ api }) {
+  /** @type {Handler[]} */
+  let kept = [];
+
+  /** @param {Handler} handler */
+  const isForEvents = ({ name, ns, type }) => name === "message" && (ns ? ns.includes("bookmarks") : !type);
+
+  api.listen.on("connected", () => (kept = api.connection.get().addHandlers.filter(isForEvents)));
+  api.listen.on("disconnected", () => (kept = []));
+  api.listen.on("beforeResourceBinding", () => api.connection.get().addHandlers.push(...kept));
+}
+
+/**
+ * Follows a link with `#room=ADDRESS`. Converse's own links cannot hold an address that needs percent-encoding.
+ * @param {Client} client
+ */
+function openLinkedRoom({ api }) {
+  const room = new URLSearchParams(location.hash.slice(1)).get("room");
+  if (!room) return;
+
+  api.listen.once("roomsAutoJoined", async () => {
+    await api.waitUntil("bookmarksInitialized");
+    await api.rooms.open(room, {}, true);
+  });
+}
