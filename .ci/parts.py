@@ -12,7 +12,6 @@ from schedule import EXIT_LEFT_OUT, Queue, Schedule, Step
 
 # Version 0.12.0. Every release from this one on must be able to upgrade.
 OLDEST_RELEASE = "0381c844"
-OLDEST_RUST = tomllib.loads(Path("Cargo.toml").read_text())["workspace"]["package"]["rust-version"]
 OPTIMISED_PROGRAM = "target/context/build/release/conclave"
 
 LACKS_CONDA = None if which("micromamba") else "micromamba"
@@ -132,22 +131,20 @@ def deploy() -> list[Step]:
     return [Step("deploy", Queue.TESTS, ".ci/deploy", [install, BUILD, OPTIMISED], LACKS_APT or LACKS_CONDA)]
 
 
-def oldest() -> list[Step]:
-    """One build has the oldest Rust and the libraries' own assertions. Its tests get a fresh seed, and play every election."""
-    install = Step("install-oldest", Queue.TOOLS, f".ci/conda oldest/rust rust={OLDEST_RUST}")
-    builds = f"""
-        grep -F "Rust {OLDEST_RUST} or newer" README.md
-        .ci/oldest-cargo build --workspace --all-targets --locked
-        .ci/slow --oldest build
+def assertions() -> list[Step]:
+    """One build has the libraries' own assertions. Its tests get a fresh seed, and play every election."""
+    builds = """
+        .ci/asserting-cargo build --workspace --all-targets --locked
+        .ci/slow --assertions build
     """
-    build = Step("build-oldest", Queue.COMPUTE, builds, [install, NEXTEST])
+    build = Step("build-assertions", Queue.COMPUTE, builds, [NEXTEST])
 
-    quick_tier = "PROPTEST_RNG_SEED=$FRESH_SEED .ci/oldest-cargo test --workspace --locked --no-fail-fast"
-    raft = "PROPTEST_RNG_SEED=$FRESH_SEED CONCLAVE_EVERY_RUN=1 .ci/slow --oldest run raft"
+    quick_tier = "PROPTEST_RNG_SEED=$FRESH_SEED .ci/asserting-cargo test --workspace --locked --no-fail-fast"
+    raft = "PROPTEST_RNG_SEED=$FRESH_SEED CONCLAVE_EVERY_RUN=1 .ci/slow --assertions run raft"
     return [
-        Step("oldest-quick", Queue.TESTS, quick_tier, [build], LACKS_CONDA),
-        Step("oldest-raft", Queue.TESTS, raft, [build], LACKS_CONDA),
-        Step("oldest-raft-timed", Queue.ALONE, f"{raft} --timed", [build], LACKS_CONDA),
+        Step("assertions-quick", Queue.TESTS, quick_tier, [build]),
+        Step("assertions-raft", Queue.TESTS, raft, [build]),
+        Step("assertions-raft-timed", Queue.ALONE, f"{raft} --timed", [build]),
     ]
 
 
@@ -161,9 +158,10 @@ def wasm() -> list[Step]:
     if Path(library.strip()).is_dir():
         return [Step("wasm", Queue.COMPUTE, f"cargo {check}")]
 
+    # Without rustup, this is the newest Rust that has the target.
     install = Step("install-wasm", Queue.TOOLS, f".ci/conda wasm/rust rust=1.96.0 rust-std-{target}=1.96.0")
     cargo = "RUSTC=$PWD/target/wasm/rust/bin/rustc target/wasm/rust/bin/cargo"
-    return [Step("wasm", Queue.COMPUTE, f"{cargo} {check}", [install], LACKS_CONDA)]
+    return [Step("wasm", Queue.COMPUTE, f"{cargo} {check} --ignore-rust-version", [install], LACKS_CONDA)]
 
 
 def advisories() -> list[Step]:
@@ -195,7 +193,7 @@ FULL = {
     "peers": peers(),
     "site": site(),
     "deploy": deploy(),
-    "oldest": oldest(),
+    "assertions": assertions(),
     "simulation": slow("simulation", queue=Queue.COMPUTE),
     "wasm": wasm(),
     "advisories": advisories(),

@@ -25,7 +25,7 @@ jobs:
     timeout-minutes: ${{ inputs.full && 180 || 45 }}
     container:
       # A fixed version, because a newer clippy has new warnings.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # The slow tier creates network namespaces, and the check of the image mounts it.
       options: --privileged
     steps:
@@ -36,7 +36,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-node@v7
         with:
-          node-version: 20
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
