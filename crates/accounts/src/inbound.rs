@@ -95,7 +95,7 @@ impl Decision {
             }
             // An undo must not bring back a subscription that the contact has ended meanwhile.
             Stanza::Presence(sent) if (exists || is_in_trash) && subscription::is_one(sent) => {
-                subscription::inbound(self, &account, &from.to_bare(), sent.kind, Some(encoded).filter(|_| !is_blocked));
+                subscription::inbound(self, &account, &from.to_bare(), sent.kind, (!is_blocked).then_some(encoded));
             }
             // Nor must it bring back a message that was retracted meanwhile.
             Stanza::Message(message) if is_in_trash && !is_blocked && wipes::is_retraction(&account, from, to, message) => {

@@ -50,7 +50,7 @@ impl Synced {
         if bytes.len() < BYTES || word(&bytes, 0) != crc32fast::hash(&bytes[4..]) {
             return Err(Damage::new(&path, 0, "checksum mismatch in the sync marker").into());
         }
-        let segments = bytes[BYTES..].chunks_exact(8).map(|first| long(first, 0)).collect();
+        let segments = bytes[BYTES..].as_chunks::<8>().0.iter().map(|first| long(first, 0)).collect();
         let last = (long(&bytes, 8), word(&bytes, 4));
         Ok(Self {
             last: (last != NOTHING).then_some(last),

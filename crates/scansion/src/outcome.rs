@@ -58,7 +58,7 @@ pub enum FailureReason {
     NotReceived {
         /// The line of the expected stanza.
         line: usize,
-        expected: Element,
+        expected: Box<Element>,
         waited: Duration,
         /// The error that ended the connection before the time was over, if there was one.
         closed: Option<ConnectionError>,

@@ -233,7 +233,7 @@ impl<'a> Player<'a> {
                 Err(error) => break Some(error),
             }
         };
-        Err(FailureReason::NotReceived { line, expected: expected.clone(), waited: self.options.timeout, closed })
+        Err(FailureReason::NotReceived { line, expected: Box::new(expected.clone()), waited: self.options.timeout, closed })
     }
 
     async fn receive_nothing(&mut self, client: usize) -> Result<(), FailureReason> {

@@ -25,6 +25,9 @@ mod program;
 mod serve;
 mod wait;
 
+// The manifest says why these are here.
+use {data_encoding as _, proptest as _, yaml_rust2 as _};
+
 pub use admin::Admin;
 pub use clock::ignore_stalls;
 pub use cluster::{Cluster, Machine};

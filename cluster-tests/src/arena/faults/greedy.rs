@@ -66,7 +66,7 @@ impl Fault for Greedy {
 }
 
 async fn session(doors: Doors, name: String, node: u32, refusals: Arc<AtomicU64>) {
-    for life in 0_u64.. {
+    for life in 0..u64::MAX {
         if let Some((_, address)) = doors.beginning_with(node).first()
             && let Ok(client) = ClusterClient::open(address, &name, &format!("at{node}")).await
         {

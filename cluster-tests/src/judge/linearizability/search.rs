@@ -351,7 +351,7 @@ mod tests {
             let mut value = || dice.below(3) as u8;
             let ops = [Op::Write(value()), Op::Read(value()), Op::Swap(value(), value())];
             let op = *dice.pick(&ops);
-            Span { op, invoked: one.min(other), returned: Some(one.max(other)).filter(|_| dice.below(5) > 0) }
+            Span { op, invoked: one.min(other), returned: (dice.below(5) > 0).then_some(one.max(other)) }
         };
         let count = 1 + dice.below(6);
         std::iter::repeat_with(|| span(dice)).take(count).collect()

@@ -153,7 +153,7 @@ impl<'a> Witness<'a> {
         let known = !call.inside && !after.is_empty();
         let mut says = vec![Says::Exists, Says::Affiliation { jid: call.bare(), affiliation }];
         says.extend(call.subject.as_deref().filter(|_| known).map(Says::Subject));
-        Some(Op::Question { says, after: Some(after).filter(|_| known) })
+        Some(Op::Question { says, after: known.then_some(after) })
     }
 
     /// The positions of the entries that this call may be.

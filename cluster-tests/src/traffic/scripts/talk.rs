@@ -9,7 +9,8 @@ pub(in super::super) fn wish(view: &View<'_>, dice: &mut Dice) -> Option<Act> {
     if view.is(&["owner"]) && chance(8, dice) {
         return view.message(false, dice).map(|id| Act::Moderate { id });
     }
-    Some(match dice.below(100) {
+
+    let act = match dice.below(100) {
         0..73 => say(dice),
         73..78 => Act::Subject { text: String::new() },
         78..83 => presence_of_no_text(),
@@ -17,6 +18,6 @@ pub(in super::super) fn wish(view: &View<'_>, dice: &mut Dice) -> Option<Act> {
         87..93 => archive::page(view, dice),
         93..97 => return view.message(true, dice).map(|id| Act::Retract { id }),
         _ => Act::Invite { jid: format!("{}/talk1", bare(&view.accounts[dice.below(view.accounts.len())])) },
-    })
-    .filter(|_| !chance(5, dice))
+    };
+    (!chance(5, dice)).then_some(act)
 }

@@ -230,7 +230,7 @@ mod tests {
             links: None,
             trashed: None,
         };
-        records.set(id, Some(record).filter(|_| size > 0));
+        records.set(id, (size > 0).then_some(record));
     }
 
     fn changes(max: usize) -> impl Strategy<Value = Vec<(u8, u64)>> {

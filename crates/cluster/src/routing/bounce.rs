@@ -51,7 +51,7 @@ pub fn whispers(session: &Session, domains: &OwnDomains, unread: Vec<Outgoing>) 
         matches!(&stanza, Stanza::Message(message) if message.is_talk()).then_some(())?;
         let (sender, Stanza::Message(mut error)) = bounced(stanza, Undelivered::Gone)? else { return None };
         (error.head.from, error.head.to) = (Some(session.jid.clone().into()), Some(sender.clone().into()));
-        Some((sender.to_bare(), Stanza::Message(error))).filter(|_| domains.is_rooms(&sender))
+        domains.is_rooms(&sender).then(|| (sender.to_bare(), Stanza::Message(error)))
     };
     let mut errors: Vec<_> = unread.into_iter().rev().filter_map(error).take(UNANSWERED_MAX).collect();
     errors.reverse();

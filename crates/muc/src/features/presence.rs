@@ -156,7 +156,7 @@ pub(crate) fn to_others(existing: &RoomState, shown: Shown, former_role: Option<
     let broadcast = &existing.config.presence_broadcast;
     let was_shown = former_role.is_some_and(|role| broadcast.shows(role));
     let shown = if shown.unavailable {
-        Some(shown).filter(|_| was_shown)
+        was_shown.then_some(shown)
     } else if broadcast.shows(shown.role) {
         Some(shown)
     } else {

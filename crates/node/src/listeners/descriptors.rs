@@ -47,7 +47,7 @@ impl Descriptor {
     /// Takes a permit for one file descriptor; `None` if connections already hold as many descriptors as `purpose` allows.
     pub fn take(purpose: Purpose) -> Option<Descriptor> {
         let max = connections_max(purpose);
-        TAKEN.fetch_update(Relaxed, Relaxed, |taken| (taken < max).then_some(taken + 1)).ok().map(|_| Descriptor(()))
+        TAKEN.try_update(Relaxed, Relaxed, |taken| (taken < max).then_some(taken + 1)).ok().map(|_| Descriptor(()))
     }
 }
 

@@ -44,7 +44,7 @@ pub fn prepare(dirs: &[(PathBuf, String)], shards: Option<u16>) -> Result<(), Id
         let wait_for = u32::try_from(dirs.len()).ok();
         let founding = Founding::new(shards, wait_for, authority.key.clone(), others);
         let identity = authority.certify(record).map_err(IdentityError::Certificate)?;
-        identity::store(dir, &identity, Some(&founding).filter(|_| *node == FIRST))?;
+        identity::store(dir, &identity, (*node == FIRST).then_some(&founding))?;
     }
     Ok(())
 }

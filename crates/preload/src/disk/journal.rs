@@ -78,7 +78,7 @@ fn parse(bytes: &[u8]) -> io::Result<(Vec<DiskRecord>, usize)> {
             1 => DiskEvent::Changed { inode, offset, old: old.to_vec(), old_size },
             2 => DiskEvent::Created { inode, parent, path, directory, linked: flags & LINKED != 0 },
             3 if flags & REPLACED != 0 => {
-                replaced = Some(other).filter(|_| !directory);
+                replaced = (!directory).then_some(other);
                 at = end;
                 continue;
             }

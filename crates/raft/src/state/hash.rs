@@ -48,8 +48,8 @@ impl StateHash {
     /// Encodes the hash as a little-endian integer, for storage and transfer.
     pub fn to_bytes(self) -> [u8; StateHash::BYTES] {
         let mut bytes = [0; StateHash::BYTES];
-        for (place, limb) in bytes.chunks_exact_mut(8).zip(self.0) {
-            place.copy_from_slice(&limb.to_le_bytes());
+        for (place, limb) in bytes.as_chunks_mut().0.iter_mut().zip(self.0) {
+            *place = limb.to_le_bytes();
         }
         bytes
     }

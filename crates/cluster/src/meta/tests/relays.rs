@@ -14,7 +14,7 @@ fn report(node: u32, description: &str) -> MetaRequest {
         secret_hash: description.contains('$').into(),
         is_failing: description.contains('!'),
     };
-    MetaRequest::ReportRelays { node, relays: Some(relays).filter(|_| !description.contains('?')) }
+    MetaRequest::ReportRelays { node, relays: (!description.contains('?')).then_some(relays) }
 }
 
 /// A word describes a node, and its letters are relays. `!`: they fail. `$`: another secret. `?`: no report. `+`: the node is dead.

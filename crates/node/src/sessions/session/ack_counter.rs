@@ -56,7 +56,10 @@ impl AckCounter {
     /// stanza as handled. Returns `None` for a duplicate, which the session's former holder has already handled.
     pub fn begin(self: &Arc<AckCounter>, stanza: Option<&Stanza>) -> Option<Arc<Unhandled>> {
         let begun = self.counts.locked().begin(stanza, self.kept.get().is_some());
-        Some(Arc::new(Unhandled { acks: self.clone(), begun, reserved: OnceLock::new() })).filter(|_| !begun.is_duplicate)
+
+        // The guard of a duplicate is dropped at once, which counts it as handled.
+        let unhandled = Arc::new(Unhandled { acks: self.clone(), begun, reserved: OnceLock::new() });
+        (!begun.is_duplicate).then_some(unhandled)
     }
 
     pub fn begun(&self) -> u64 {

@@ -179,7 +179,8 @@ impl SessionHandle {
         self.outbound().give();
         let _ = timeout(SETTLING_MAX, kept.acks.settles()).await;
         let _still = kept.journal.standstill();
-        let state = Some(kept.state.locked()).filter(|_| !self.is_ended());
+        let locked = kept.state.locked();
+        let state = (!self.is_ended()).then_some(locked);
         let snapshot = state.and_then(|state| state.snapshot(&Parts(self, kept), |shard| kept.journal.position(shard)));
         Given::of_holder(snapshot, has_moved())
     }

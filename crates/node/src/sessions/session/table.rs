@@ -62,7 +62,7 @@ impl SessionTable {
         let now = id_at_this_moment(self.node);
         // `next_id` stores the lowest id that a later call may return.
         let take = |next: u64| Some(next.max(now) + NODES_MAX);
-        let next = self.next_id.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take);
+        let next = self.next_id.try_update(Ordering::Relaxed, Ordering::Relaxed, take);
         next.unwrap_or_else(|next| next).max(now)
     }
 

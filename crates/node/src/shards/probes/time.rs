@@ -44,7 +44,7 @@ impl Time {
             warn!("cannot read a time from {}; trusting the system clock", file.display());
         }
         let mut gaps = ClockGaps::default();
-        times.get(1..).unwrap_or_default().chunks_exact(2).for_each(|gap| gaps.add(gap[0]..gap[1]));
+        times.get(1..).unwrap_or_default().as_chunks().0.iter().for_each(|&[start, end]| gaps.add(start..end));
         let saved = times.first().and_then(|time| i64::try_from(time.0).ok()).map(|time| time - ticks::monotonic_ms());
         let clocks = Clocks::start(ticks::system_offset(), saved);
         ticks::choose_offset(clocks.used());

@@ -36,7 +36,7 @@ fn change_with_wrong_numbers(dice: &mut Dice) -> Vec<u8> {
     dice.pick(&ops).write(&mut bytes);
 
     // The numbers follow the type and the group.
-    for number in bytes[5..].chunks_exact_mut(8) {
+    for number in bytes[5..].as_chunks_mut::<8>().0 {
         if dice.below(3_u32) == 0 {
             number.copy_from_slice(&dice.pick(&[0, 2, 3, 1 << 62, u64::MAX - 1, u64::MAX]).to_le_bytes());
         }

@@ -126,7 +126,7 @@ impl Model {
         let hidden_since = match room.limit {
             RoomLimit::None => None,
             RoomLimit::OneDay => Some(earlier.max(copy.born + DAY_HOURS)).filter(|since| *since <= self.hour),
-            RoomLimit::OneMessage => Some(earlier).filter(|_| !is_last),
+            RoomLimit::OneMessage => (!is_last).then_some(earlier),
         };
 
         match hidden_since {
