@@ -14,7 +14,7 @@ from .client import DOMAIN, ROOMS, Client
 from .cluster import SURVIVORS, Cluster
 from .dino import Dino
 from .gajim import Gajim
-from .team import (
+from .team import CHOSEN_PASSWORD, (
     PASSWORD,
     C,
     Devices,
@@ -36,7 +36,7 @@ SECOND_NICK = f"{NAME} (dino)"
 def register(cluster: Cluster, user: str, token: str) -> None:
     """Sends what the invitation's page sends (XEP-0445). Neither client can do that."""
     header = f"<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' to='{DOMAIN}' version='1.0'>"
-    fields = f"<username>{user}</username><password>{PASSWORD}</password><name>{NAME}</name>"
+    fields = f"<username>{user}</username><password>{CHOSEN_PASSWORD}</password><name>{NAME}</name>"
     answers = {
         header: b"</stream:features>",
         f"<iq type='set' id='token'><preauth xmlns='urn:xmpp:pars:0' token='{token}'/></iq>": b"type='result'",
@@ -58,6 +58,9 @@ def invite(devices: Devices, kind: type[C], node: int) -> C:
     user = kind.__name__.lower()
     invitation = json.loads(devices.cluster.run("user", "invite", "--group", GROUP, "--json"))
     register(devices.cluster, user, invitation["url"].partition("#")[2])
+
+    # The drivers log in with the password of `conclave dev`, which only an operator can set.
+    devices.cluster.user_command("passwd", user, PASSWORD).check_returncode()
     return devices.client(kind, node, user)
 
 

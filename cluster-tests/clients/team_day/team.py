@@ -20,6 +20,7 @@ from .with_slixmpp import Slixmpp
 C = TypeVar("C", bound=Client)
 
 PASSWORD = "password"
+CHOSEN_PASSWORD = "garden-walk-at-noon"
 ERROR = re.compile(r"(?im)^.*(?:error|fail|could ?n.t|cannot|unable|not encrypted|not support|you left).*$")
 
 

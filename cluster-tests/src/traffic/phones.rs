@@ -35,6 +35,9 @@ pub const SLEEPERS: [&str; 4] = ["finn", "gus", "hana", "ines"];
 /// The cluster must have this account, too. It has no other sessions, which a new password could end.
 pub const PASSWORD_CHANGER: &str = "jo";
 
+/// The password of that account, and of the invitees. A user cannot choose the usual one.
+pub const CHOSEN_PASSWORD: &str = "a walk in the garden";
+
 /// Accounts of the people in the rooms, which upload through another session.
 const UPLOADERS: [&str; 2] = ["user", "user2"];
 
@@ -177,7 +180,11 @@ impl Actor {
 
     async fn log_in_at(&self, node: u32) -> Attempt<Connection> {
         let (address, jid) = (self.door(node)?, FullJid::parse(&self.jid())?);
-        Ok(Connection::open(&address, jid, "password", deadline()).await?)
+        Ok(Connection::open(&address, jid, self.password(), deadline()).await?)
+    }
+
+    fn password(&self) -> &'static str {
+        if self.account == PASSWORD_CHANGER { CHOSEN_PASSWORD } else { "password" }
     }
 
     async fn log_in(&mut self) -> Attempt<Connection> {

@@ -22,6 +22,7 @@ mod lazy_roster;
 mod outbound;
 pub mod outbox;
 pub mod own;
+pub mod passwords;
 #[cfg(not(debug_assertions))]
 mod planted;
 #[cfg(debug_assertions)]

@@ -19,6 +19,7 @@ mod trash;
 use std::sync::Arc;
 use std::time::Duration;
 
+use conclave_accounts::passwords::{self, WeakPassword};
 use conclave_accounts::{Account, AccountRefusal, AccountRequest, Source};
 use conclave_cluster::meta::{Actor, Meta, MetaRefusal, MetaRequest, Suspension};
 use conclave_xmpp::sasl::{Decoy, SALT_BYTES};
@@ -53,6 +54,8 @@ pub enum AccountError {
     Name(String),
     #[error("{0}")]
     Password(CredentialsError),
+    #[error("{0}")]
+    WeakPassword(#[from] WeakPassword),
     /// A link was given the password that a lockout has ended.
     #[error("the lost device knows this password; choose another one")]
     LockedOutPassword,
@@ -255,8 +258,14 @@ impl AccountStore {
         Ok(account)
     }
 
-    /// Derives credentials from a password.
-    pub(crate) async fn derive(&self, password: &str) -> Result<Credentials, AccountError> {
+    /// Derives credentials from a password that the account's own user has chosen.
+    pub(crate) async fn derive_chosen(&self, account: &BareJid, password: &str) -> Result<Credentials, AccountError> {
+        passwords::check_chosen(account, password)?;
+        self.derive(password).await
+    }
+
+    /// Derives credentials from any password.
+    async fn derive(&self, password: &str) -> Result<Credentials, AccountError> {
         let (password, iterations) = (password.to_owned(), self.iterations);
         let derive = move || Credentials::derive(&password, &seed::fresh()[..SALT_BYTES], iterations);
         on_blocking_thread(derive).await.map_err(AccountError::Password)

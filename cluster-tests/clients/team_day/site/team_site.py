@@ -5,7 +5,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from ..client import ROOMS, Device
-from ..team import PASSWORD, C, await_room
+from ..team import CHOSEN_PASSWORD, C, await_room
 from . import image, internet
 from .machine import Machine
 from .page import Page, private_tcp_ports, public_tcp_ports
@@ -60,7 +60,7 @@ class Site:
         home = Path.home() / user
         home.mkdir(mode=0o700)
 
-        client = kind(Device(user, PASSWORD, 0, home, Path(f"{user}.log"), self.cleanup))
+        client = kind(Device(user, CHOSEN_PASSWORD, 0, home, Path(f"{user}.log"), self.cleanup))
         client.uses_omemo = False
         self.screenshots.callback(client.screenshot, Path(f"{user}.png"))
         return client

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 
 use super::tokens::registration;
 use super::xml_stream::TlsXmlStream;
-use super::{Actor, Attempt, deadline};
+use super::{Actor, Attempt, CHOSEN_PASSWORD, deadline};
 use crate::arena::side_ports::SidePorts;
 use crate::judge::{Admission, PhoneEvent};
 use crate::traffic::cast::bare;
@@ -94,7 +94,7 @@ impl Inviter {
 
     async fn log_in(&self, used: &Use) -> Attempt<Connection> {
         let (address, jid) = (self.actor.door(used.node)?, FullJid::parse(&format!("{}/app", bare(&used.account)))?);
-        Ok(Connection::open(&address, jid, "password", deadline()).await?)
+        Ok(Connection::open(&address, jid, CHOSEN_PASSWORD, deadline()).await?)
     }
 
     fn note(&self, used: &Use, admission: Admission) {

@@ -11,7 +11,7 @@ use sha2::Sha256;
 use tokio::time::sleep;
 
 use super::xml_stream::TlsXmlStream;
-use super::{Actor, Attempt};
+use super::{Actor, Attempt, CHOSEN_PASSWORD};
 use crate::arena::side_ports::SidePorts;
 use crate::judge::{Admission, PhoneEvent};
 use crate::traffic::client::SERVER;
@@ -76,13 +76,14 @@ async fn change_password(actor: &mut Actor) -> Attempt<Token> {
 
 /// XEP-0077: the payload that creates an account, or changes its password.
 pub(super) fn registration(account: &str) -> String {
-    format!("<query xmlns='{}'><username>{account}</username><password>password</password></query>", ns::REGISTER)
+    format!("<query xmlns='{}'><username>{account}</username><password>{CHOSEN_PASSWORD}</password></query>", ns::REGISTER)
 }
 
 async fn request(actor: &mut Actor) -> Attempt<Token> {
     let (node, agent) = (actor.any_node()?, format!("00000000-0000-4000-8000-{:012x}", actor.dice.below(1_u64 << 48)));
     let inline = format!("<user-agent id='{agent}'/><request-token xmlns='{FAST}' mechanism='{MECHANISM}'/>");
-    let answer = authenticate(actor, node, "PLAIN", format!("\0{}\0password", actor.account).as_bytes(), &inline).await?;
+    let answer =
+        authenticate(actor, node, "PLAIN", format!("\0{}\0{}", actor.account, actor.password()).as_bytes(), &inline).await?;
     let secret = answer.child("token", FAST).and_then(|token| token.attribute("token"));
     Ok(Token { agent, secret: secret.ok_or_else(|| format!("this has no token: {answer}"))?.to_owned() })
 }

@@ -35,7 +35,7 @@ impl AccountStore {
 
     /// Changes the password of the admin who owns `login`.
     pub async fn set_admin_password(&self, login: CheckedLogin, password: &str) -> Result<(), AccountError> {
-        let credentials = self.derive(password).await?;
+        let credentials = self.derive_chosen(&login.account, password).await?;
         self.ask_console(ConsoleRequest::SetPassword(login, credentials)).await
     }
 

@@ -170,7 +170,7 @@ impl AccountStore {
         let invitation = self.meta().invitation_for(&digest, &account, now).map_err(AccountError::Refused)?.clone();
         self.check_not_locked_out(&account, password).await?;
 
-        let new = Some((account.clone(), self.derive(password).await?));
+        let new = Some((account.clone(), self.derive_chosen(&account, password).await?));
         self.ask(MetaRequest::UseInvitation(InvitationUse { digest, now, account: new, full_name })).await?;
         match invitation.kind {
             InvitationKind::Account => {

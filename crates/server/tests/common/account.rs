@@ -1,6 +1,9 @@
 //! An account with data of each kind.
 
+use std::net::SocketAddr;
+
 use conclave_testkit::{Execute, Serving};
+use conclave_xmpp::FullJid;
 
 use super::{CONCLAVE, RawClient, Reach};
 
@@ -85,4 +88,19 @@ pub fn registration(name: &str, password: &str) -> String {
 pub fn use_link(mut stranger: RawClient, link: &str, name: &str, password: &str) {
     stranger.ask(&preauth(&link_token(link), ""), "type='result'/>");
     stranger.ask(&registration(name, password), "type='result'/>");
+}
+
+/// A password that a user may choose. The usual one of the tests is too common.
+pub const CHOSEN: &str = "a walk in the garden";
+
+/// Binds a session of an account that has chosen its password.
+pub fn chooser(c2s: SocketAddr, name: &str) -> RawClient {
+    RawClient::logging_in(c2s, 4, &FullJid::parse(&format!("{name}@localhost/phone")).unwrap(), CHOSEN)
+}
+
+/// Asks to resume a session of `user`, who has chosen its password.
+pub fn resume_as_chooser(c2s: SocketAddr, token: &str) -> RawClient {
+    let mut client = RawClient::logging_in(c2s, 3, &FullJid::parse("user@localhost/phone").unwrap(), CHOSEN);
+    client.send(&format!("<resume xmlns='urn:xmpp:sm:3' previd='{token}' h='0'/>"));
+    client
 }

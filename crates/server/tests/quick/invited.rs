@@ -3,13 +3,13 @@
 use conclave_testkit::mock_directory::{Fault, MockDirectory, person};
 use conclave_testkit::within;
 
-use crate::common::account::{registration, request};
+use crate::common::account::{CHOSEN, chooser, registration, request};
 use crate::common::conversations::add_user;
 use crate::common::invitations::{command, present};
 use crate::common::{DevServer, LIMIT, between};
 
 fn register(name: &str) -> String {
-    registration(name, "password")
+    registration(name, CHOSEN)
 }
 
 #[test]
@@ -37,7 +37,7 @@ fn a_refused_name_does_not_use_the_invitation_and_only_a_bad_token_is_a_failed_l
             client.until(expected);
         }
     }
-    let roster = request(&mut server.bind("ann", "phone"), "get", "<query xmlns='jabber:iq:roster'/>");
+    let roster = request(&mut chooser(server.dev.address(0, "c2s"), "ann"), "get", "<query xmlns='jabber:iq:roster'/>");
     assert!(!roster.contains("<item"), "{roster}");
     present(&server, 0, "guess", "item-not-found");
     assert!(server.metrics().contains("\nconclave_login_failures_total 1\n"));

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::common::account::{link_token, preauth, registration};
+use crate::common::account::{CHOSEN, link_token, preauth, registration};
 use crate::common::invitations::{command, present};
 use crate::common::{CONCLAVE, DevServer, between};
 
@@ -41,9 +41,9 @@ fn with_web_url_each_way_to_invite_gives_a_link_for_browsers() {
     assert!(!server.dev.said().contains(&token));
 
     let mut invitee = present(&server, 0, &link_token(&server.dev.user(&["invite"])), "type='result'/>");
-    invitee.ask(&registration("..", "password"), "<conflict");
-    invitee.ask(&registration("&lt;b&gt;", "password"), "<not-acceptable");
-    invitee.ask(&registration("bob", "password"), "type='result'/>");
+    invitee.ask(&registration("..", CHOSEN), "<conflict");
+    invitee.ask(&registration("&lt;b&gt;", CHOSEN), "<not-acceptable");
+    invitee.ask(&registration("bob", CHOSEN), "type='result'/>");
 
     CONCLAVE.run(&server.dev.node_dir(1), &["settings", "set", "web_url", ""]).success();
     assert!(server.dev.user(&["reset", "bob"]).starts_with("xmpp:bob@localhost?register;preauth="));

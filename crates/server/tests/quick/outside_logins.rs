@@ -70,7 +70,7 @@ fn an_account_belongs_to_its_subject_until_the_operator_changes_that() {
     let (_dir, site, key) = with_key_file();
     let log_in = |name, sub| site.bearer(&key.sign(&claims(name, sub)));
     let mut ann = site.session("ann", &key.sign(&claims("Ann@localhost", "1")));
-    let change = "<query xmlns='jabber:iq:register'><username>ann</username><password>password</password></query>";
+    let change = "<query xmlns='jabber:iq:register'><username>ann</username><password>of my own</password></query>";
     ann.ask(&format!("<iq type='set' id='p'>{change}</iq>"), "<not-allowed ");
     ann.ask("<iq type='set' id='r'><query xmlns='jabber:iq:register'><remove/></query></iq>", "only an operator can delete");
     assert!(site.user("passwd ann").failure().contains("another source verifies the logins"));

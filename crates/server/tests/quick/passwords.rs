@@ -1,9 +1,10 @@
 //! Users change their passwords and delete their accounts from their clients (XEP-0077).
 
 use crate::common::DevServer;
+use crate::common::account::chooser;
 
 const CHANGE: &str = "<iq type='set' id='change'><query xmlns='jabber:iq:register'>\
-                      <username>user</username><password>new</password></query></iq>";
+                      <username>user</username><password>a walk in the garden</password></query></iq>";
 
 #[test]
 fn a_password_change_ends_the_other_sessions_and_has_a_rate_limit() {
@@ -12,6 +13,7 @@ fn a_password_change_ends_the_other_sessions_and_has_a_rate_limit() {
     desk.ask(CHANGE, "id='change' type='result'");
     phone.until("the password was changed");
     desk.ask(CHANGE, "changed too often (`password_changes_per_minute`)");
+    chooser(server.dev.address(0, "c2s"), "user");
 }
 
 #[test]

@@ -7,7 +7,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use rustix::process::Signal;
 use sha2::{Digest, Sha256};
 
-use crate::common::account::use_link;
+use crate::common::account::{CHOSEN, chooser, resume_as_chooser, use_link};
 use crate::common::resumption::{enable, resume};
 use crate::common::tls::Secure;
 use crate::common::{CONCLAVE, DevServer, LIMIT, RawClient, between};
@@ -89,13 +89,16 @@ fn a_token_works_with_its_own_mechanism_until_the_password_changes() {
 #[test]
 fn a_reset_ends_tokens_and_parked_sessions_even_with_the_same_password() {
     let server = DevServer::start();
-    let token = issue(&server, NONE);
-    let parked = enable(&mut server.bind("user", "phone"));
+    let reset = || use_link(server.open(), &server.dev.user(&["reset", "user"]), "user", CHOSEN);
+    reset();
 
-    use_link(server.open(), &server.dev.user(&["reset", "user"]), "user", "password");
+    let token = token_in(authenticate(connect(&server, 0), "PLAIN", format!("\0user\0{CHOSEN}").as_bytes(), &request(NONE)));
+    let c2s = server.dev.address(0, "c2s");
+    let parked = enable(&mut chooser(c2s, "user"));
+    reset();
 
     assert_eq!(log_in(connect(&server, 0), NONE, &token, FAST), Err(EXPIRED.into()));
-    resume(&server, "user", &parked, 0).until("<failed");
+    resume_as_chooser(c2s, &parked).until("<failed");
 }
 
 #[test]

@@ -4,7 +4,7 @@ use conclave_testkit::{Execute, Serving, within};
 use rustix::process::Signal;
 
 use crate::account_data::{add_node, restore};
-use crate::common::account::request;
+use crate::common::account::{CHOSEN, chooser, request};
 use crate::common::{CONCLAVE, DevServer, LIMIT, RawClient, Reach, between, join};
 
 const NAME: &str = "<b>R&D";
@@ -19,9 +19,9 @@ fn follow_invitation(server: &DevServer, link: &str) -> RawClient {
     request(
         &mut client,
         "set",
-        "<query xmlns='jabber:iq:register'><username>ann</username><password>password</password></query>",
+        &format!("<query xmlns='jabber:iq:register'><username>ann</username><password>{CHOSEN}</password></query>"),
     );
-    RawClient::after(server.dev.address(2, "c2s"), 4, "ann", "phone")
+    chooser(server.dev.address(2, "c2s"), "ann")
 }
 
 /// Asks only once for each thing, as a client does at its login.

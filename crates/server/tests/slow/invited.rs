@@ -2,9 +2,9 @@
 
 use conclave_testkit::within;
 
-use crate::common::account::{registration, request};
+use crate::common::account::{CHOSEN, chooser, registration, request};
 use crate::common::invitations::{command, present};
-use crate::common::{DevServer, LIMIT, RawClient, between};
+use crate::common::{DevServer, LIMIT, between};
 
 #[test]
 fn one_invitation_at_two_nodes_makes_one_account_which_is_a_contact_of_its_inviter() {
@@ -12,7 +12,7 @@ fn one_invitation_at_two_nodes_makes_one_account_which_is_a_contact_of_its_invit
     let mut inviter = server.bind("user", "desk");
     let token = between(&command(&mut inviter, "invite", ""), "xmpp:user@localhost?roster;preauth=", ";ibr=y");
     let mut rivals = [(1, "ann"), (2, "bob")].map(|(node, name)| (node, name, present(&server, node, &token, "type='result'/>")));
-    rivals.iter_mut().for_each(|(_, name, client)| client.send(&registration(name, "password")));
+    rivals.iter_mut().for_each(|(_, name, client)| client.send(&registration(name, CHOSEN)));
     let mut answers = rivals.map(|(node, name, mut client)| (client.until("/>"), node, name));
     answers.sort();
     let [(refusal, _, loser), (result, node, winner)] = answers;
@@ -20,7 +20,7 @@ fn one_invitation_at_two_nodes_makes_one_account_which_is_a_contact_of_its_invit
     assert!(!server.dev.user(&["list"]).contains(loser));
     (0..3).for_each(|node| drop(present(&server, node, &token, "item-not-found")));
 
-    for mut client in [inviter, RawClient::after(server.dev.address(node, "c2s"), 4, winner, "phone")] {
+    for mut client in [inviter, chooser(server.dev.address(node, "c2s"), winner)] {
         within(LIMIT, "a contact", || {
             request(&mut client, "get", "<query xmlns='jabber:iq:roster'/>").contains("subscription='both'").then_some(())
         });

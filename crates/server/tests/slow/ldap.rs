@@ -169,7 +169,7 @@ fn an_invitee_gets_no_name_of_an_entry_even_if_that_entry_cannot_log_in() {
         let mut client = RawClient::after(site.c2s, 1, "nobody", "unbound");
         client.ask(&format!("<iq type='set' id='p'><preauth xmlns='urn:xmpp:pars:0' token='{token}'/></iq>"), "/>");
 
-        let fields = format!("<username>{name}</username><password>password</password>");
+        let fields = format!("<username>{name}</username><password>{PASSWORD}</password>");
         let answer = client.ask(&format!("<iq type='set' id='r'><query xmlns='jabber:iq:register'>{fields}</query></iq>"), "/>");
         assert!(answer.contains(expected), "{name}: {answer}");
     }

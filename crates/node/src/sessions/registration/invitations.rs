@@ -141,7 +141,7 @@ fn refusal(error: AccountError) -> StanzaError {
             return StanzaError::new(Condition::Conflict).text(format!("{name} is taken; choose another name"));
         }
         AccountError::Refused(BadInvitation) => Condition::ItemNotFound,
-        AccountError::LockedOutPassword => Condition::PolicyViolation,
+        AccountError::LockedOutPassword | AccountError::WeakPassword(_) => Condition::PolicyViolation,
         AccountError::Refused(MayNotInvite) => Condition::Forbidden,
         AccountError::Refused(TooManyInvitations(_)) => Condition::ResourceConstraint,
         _ => Condition::NotAcceptable,

@@ -14,11 +14,11 @@ impl AccountStore {
     /// The change outdates every login but that of `session`.
     pub async fn set_password_by_session(&self, session: &Arc<SessionHandle>, password: &str) -> Result<(), AccountError> {
         let account = session.session.jid.to_bare();
+        let credentials = self.derive_chosen(&account, password).await?;
         if !self.meta().has(Feature::WebLinks) {
             return self.set_password(account.as_str(), password, &Actor::User(account.clone())).await.map(drop);
         }
 
-        let credentials = self.derive(password).await?;
         self.ask(MetaRequest::ChangeOwnAccount(own_change(session, Some(credentials.clone())))).await?;
 
         // An admin may have set another password since.

@@ -259,9 +259,11 @@ impl From<AccountError> for AdminError {
             AccountError::Refused(AccountRefusal::ConsoleAdmin(_)) => Reason::Forbidden,
             AccountError::Refused(AccountRefusal::Absent(_) | AccountRefusal::Deleted(_)) => Reason::Absent,
             AccountError::Refused(AccountRefusal::BeingDeleted(_)) | AccountError::Unreachable(_) => Reason::Unavailable,
-            AccountError::Name(_) | AccountError::Password(_) | AccountError::LockedOutPassword | AccountError::Refused(_) => {
-                Reason::Invalid
-            }
+            AccountError::Name(_)
+            | AccountError::Password(_)
+            | AccountError::WeakPassword(_)
+            | AccountError::LockedOutPassword
+            | AccountError::Refused(_) => Reason::Invalid,
         };
         AdminError { reason, text: error.to_string() }
     }

@@ -56,8 +56,8 @@ fn an_admin_changes_the_password_only_with_the_old_one() {
         assert!(said.contains("<not-allowed") && said.contains("in the console"), "{said}");
     }
 
-    for (old, status) in [("wrong", 403), ("secret", 204)] {
-        let body = json!({"old": old, "new": "another"}).to_string();
+    for (old, new, status) in [("wrong", "another", 403), ("secret", "letmein", 422), ("secret", "another", 204)] {
+        let body = json!({"old": old, "new": new}).to_string();
         assert_eq!(api.ask("PUT /v1/login/password", &[&first, JSON], body.as_bytes()).status, status);
     }
     assert_eq!([&first, &second].map(|login| api.show_login(login).status), [200, 401]);

@@ -80,6 +80,10 @@ impl Site {
         person.ask(&preauth(&link_token(&self.link), ""), "type='result'/>");
 
         person.ask(&registration("user", password), "id='r'");
-        person.until(">").contains("type='result'")
+        let is_taken = person.until(">").contains("type='result'");
+        if !is_taken {
+            person.until("the lost device knows");
+        }
+        is_taken
     }
 }
