@@ -1,6 +1,8 @@
 //! Reads a table of people from a CSV file, as spreadsheets save it.
 
+pub mod columns;
 pub mod invitees;
+mod statuses;
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -141,8 +143,9 @@ impl Record<'_> {
 
 /// Google Workspace writes "Email Address [Required]".
 fn heading(cell: &str) -> String {
-    let words = ["[Required]", "[READ ONLY]"].iter().find_map(|remark| cell.trim_end().strip_suffix(remark)).unwrap_or(cell);
-    words.replace(|one: char| !one.is_alphanumeric(), "").to_lowercase()
+    let cell = cell.trim_end().to_lowercase();
+    let words = ["[required]", "[read only]"].iter().find_map(|remark| cell.strip_suffix(remark)).unwrap_or(&cell);
+    words.replace(|one: char| !one.is_alphanumeric(), "")
 }
 
 /// Reads and decodes a file, or standard input for `-`.

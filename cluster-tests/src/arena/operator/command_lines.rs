@@ -150,6 +150,8 @@ impl Words {
             "AFFILIATION" => "outcast".to_owned(),
             "ROLE" => "visitor".to_owned(),
             "GROUP" => "Gardeners".to_owned(),
+            "HEADING" => "login".to_owned(),
+            "STATUS" => "employed".to_owned(),
             "KEY" => "files_days".to_owned(),
             "NODE" => NODE_MAX.to_string(),
             "ID" => "7-42-1798761600120".to_owned(),

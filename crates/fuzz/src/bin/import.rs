@@ -23,7 +23,7 @@ libfuzzer_sys::fuzz_target!(|input: &[u8]| {
     if !input.contains(&b'<') {
         let text = String::from_utf8_lossy(input);
         let _ = account_table::rows(&text);
-        let _ = invitees::parse(&text);
+        let _ = invitees::parse(&text, &Default::default(), &[]);
         return;
     }
 

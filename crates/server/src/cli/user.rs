@@ -71,7 +71,7 @@ pub enum UserCommand {
     /// Show or set who verifies the logins of an account: its password, LDAP, or the issuer of tokens
     Source(WithJson<WithSource>),
     /// Print a link with which one person can create an account within 7 days, or save such links for a spreadsheet of people
-    Invite(WithJson<links::InviteArgs>),
+    Invite(Box<WithJson<links::InviteArgs>>),
     /// Print a link with which a person chooses a new password within a day. Its use closes the sessions of the account
     Reset(WithJson<WhichAccount>),
     /// After the loss of a phone: end the account's password, sessions and pushes at once, and print a link for a new password
@@ -155,7 +155,7 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<UserCommand>, out: &mut impl Wr
         UserCommand::Names(asked) => names::list(asked, node)?,
         UserCommand::Source(asked) => source(asked, node)?,
         UserCommand::Invite(asked) => match &asked.request.sheet.from {
-            Some(from) => return asked.request.sheet.run(from, &asked.form, node, out),
+            Some(from) => return asked.request.sheet.run(from, &asked.request.invitation.groups, &asked.form, node, out),
             None => links::invite(asked, node)?,
         },
         UserCommand::Lockout(asked) => links::lock_out(asked, node)?,

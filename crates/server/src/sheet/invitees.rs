@@ -1,40 +1,18 @@
 //! Reads the people to invite from a spreadsheet.
 
-use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
-use super::{FULL_NAME, Header, NAME, Record, Row, Sheet, check_intact};
-
-const LOGIN_NAME: &str = "loginname";
-
-const FIRST_NAME: [&str; 3] = ["firstname", "givenname", "forename"];
-
-const LAST_NAME: [&str; 3] = ["lastname", "surname", "familyname"];
-
-const MAIL: [&str; 4] = ["mailaddress", "emailaddress", "mail", "email"];
-
-/// Entra ID's login has the form of a mail address. Each person has one, even without a mailbox.
-const PRINCIPAL: [&str; 1] = ["userprincipalname"];
+use super::columns::{ChosenColumns, Columns};
+use super::statuses::{Status, status_of};
+use super::{Record, Row, Sheet, check_intact};
 
 /// Entra ID and Microsoft 365 put this into the login of a guest.
 const GUEST_MARK: &str = "#EXT#@";
 
-/// For each heading of Slack, Google Workspace, Entra ID or Microsoft 365, the cells of those who are no present colleagues.
-const NOT_STAFF: [(&str, &[&str]); 5] = [
-    ("status", &["deactivated", "bot", "suspended", "archived", "inactive", "disabled", "deleted"]),
-    ("status", &["guest", "single-channel guest", "multi-channel guest"]),
-    ("accountenabled", &["false"]),
-    ("blockcredential", &["true"]),
-    ("usertype", &["guest"]),
-];
-
-/// How many lines decide what the column "Name" has. Each possible header reads them.
-const SAMPLE_LINES: usize = 50;
-
-/// A sheet may have several such columns, also numbered ones.
-const GROUPS: [&str; 2] = ["groups", "group"];
-
 pub struct Invitees {
     pub rows: Vec<Row<Invitee>>,
+    pub headings: Vec<String>,
+    pub columns: ChosenColumns,
     /// The headings of the columns that were not read.
     pub ignored: Vec<String>,
     /// The heading of the column of addresses from which the login names come, if the sheet has none.
@@ -48,132 +26,112 @@ pub struct Invitee {
     pub mail: Option<String>,
     /// Each cell may name several groups.
     pub groups: Vec<String>,
-    /// Why the person gets no invitation.
-    pub skipped: Option<String>,
+    pub skipped: Option<Skipped>,
 }
 
-struct Columns {
-    header: Header,
-    name: usize,
-    /// Whether `name` has addresses, of which the part before the @ counts.
-    is_derived: bool,
-    /// One column, or those of the first and the last name.
-    full_name: Vec<usize>,
-    mail: Option<usize>,
-    groups: Vec<usize>,
+/// Why a person gets no invitation.
+pub struct Skipped {
+    pub why: String,
+    /// `HEADING=CELL`, if that may mean active.
+    pub unknown_status: Option<String>,
 }
 
-pub fn parse(text: &str) -> Result<Invitees, String> {
+/// A cell with a mail address, as mail programs copy it.
+struct Mailbox<'a> {
+    address: &'a str,
+    name: Option<&'a str>,
+}
+
+/// `active` are further statuses that mean active, each as `HEADING=CELL`.
+pub fn parse(text: &str, chosen: &ChosenColumns, active: &[String]) -> Result<Invitees, String> {
     let sheet = Sheet::new(text);
+    let columns = Columns::find(&sheet, chosen)?;
 
-    // One heading makes a header, so a title such as "Login" or a wrong delimiter can match too.
-    let rank = |one: &Columns| (Reverse(one.used().count()), one.header.line, Reverse(one.header.cells.len()));
-    let columns = sheet.possible_headers().filter_map(|header| Columns::of(header, &sheet)).min_by_key(rank).ok_or_else(|| {
-        format!(
-            "no line is a header with one column of login names or mail addresses; head that column with login name, {} or mail",
-            NAME.join(", ")
-        )
-    })?;
-
-    let rows = sheet.rows(&columns.header, columns.name, &[], |record| columns.invitee(record));
-    let derived_from = columns.is_derived.then(|| columns.heading(columns.name).to_owned());
-    Ok(Invitees { rows, ignored: columns.ignored(), derived_from })
+    Ok(Invitees {
+        rows: sheet.rows(&columns.header, columns.login, &[], |record| invitee(&columns, record, active)),
+        headings: columns.headings(0..columns.header.cells.len()),
+        columns: columns.as_chosen(),
+        ignored: columns.ignored(),
+        derived_from: columns.is_derived.then(|| columns.heading(columns.login).to_owned()),
+    })
 }
 
-impl Columns {
-    fn of(header: Header, sheet: &Sheet) -> Option<Columns> {
-        let mail = header.column(&MAIL);
-        let address = header.column(&PRINCIPAL).or(mail);
-
-        let given = header.column(&[&[LOGIN_NAME][..], &NAME].concat());
-        let given = given.filter(|column| address.is_none() || !has_full_names(sheet, &header, *column));
-        let name = given.or(address)?;
-        let full_name = full_name_columns(&header, name);
-
-        let has_groups = |column: &usize| GROUPS.contains(&header.headings[*column].trim_end_matches(char::is_numeric));
-        let groups = (0..header.headings.len()).filter(has_groups).collect();
-        Some(Columns { header, name, is_derived: given.is_none(), full_name, mail, groups })
-    }
-
-    fn heading(&self, column: usize) -> &str {
-        self.header.cells.get(column).unwrap_or_default().trim()
-    }
-
-    /// The columns of `NOT_STAFF`, with their cells.
-    fn statuses(&self) -> impl Iterator<Item = (usize, &'static [&'static str])> {
-        NOT_STAFF.into_iter().filter_map(|(heading, cells)| Some((self.header.column(&[heading])?, cells)))
-    }
-
-    fn why_skipped(&self, record: &Record<'_>) -> Option<String> {
-        if is_sum(record) {
-            return Some("the row is a total".to_owned());
-        }
-
-        let by_status = self.statuses().find_map(|(column, cells)| {
-            let text = record.text(column).filter(|text| cells.contains(&text.to_lowercase().as_str()))?;
-            Some(format!("the column {:?} says {text}", self.heading(column)))
-        });
-
-        let is_guest = record.text(self.name).is_some_and(|login| login.to_uppercase().contains(GUEST_MARK));
-        by_status.or_else(|| is_guest.then(|| "the login is that of a guest".to_owned()))
-    }
-
-    fn used(&self) -> impl Iterator<Item = usize> {
-        let mail = self.mail.filter(|mail| *mail != self.name);
-        [self.name].into_iter().chain(self.full_name.iter().copied()).chain(mail).chain(self.groups.iter().copied())
-    }
-
-    fn ignored(&self) -> Vec<String> {
-        let headed = self.header.cells.iter().map(str::trim).enumerate().filter(|(_, cell)| !cell.is_empty());
-        let read = Vec::from_iter(self.used().chain(self.statuses().map(|(column, _)| column)));
-        headed.filter(|(column, _)| !read.contains(column)).map(|(_, cell)| cell.to_owned()).collect()
-    }
-
-    fn invitee(&self, record: &Record<'_>) -> Result<Invitee, String> {
-        if record.cells.iter().skip(self.header.cells.len()).any(|cell| !cell.trim().is_empty()) {
-            return Err(
-                "the row has more cells than the header; put a cell that contains the delimiter in quotation marks".to_owned()
-            );
-        }
-
-        let cell = |what: &str, column: Option<usize>| {
-            let text = column.and_then(|column| record.text(column));
-            text.map(|text| check_intact(what, text).map(|()| text.to_owned())).transpose()
-        };
-        let cells = |what: &str, columns: &[usize]| -> Result<Vec<String>, String> {
-            columns.iter().filter_map(|column| cell(what, Some(*column)).transpose()).collect()
-        };
-
-        let skipped = self.why_skipped(record);
-        let what = if self.is_derived { "the address" } else { "the login name" };
-        let name = cell(what, Some(self.name))?.or(skipped.is_some().then(String::new));
-        let name = name.ok_or_else(|| format!("{what} is missing"))?;
-
-        Ok(Invitee {
-            name: if self.is_derived && skipped.is_none() { local_part(&name)? } else { name },
-            skipped,
-            full_name: Some(cells("the full name", &self.full_name)?.join(" ")).filter(|name| !name.is_empty()),
-            mail: cell("the mail address", self.mail)?,
-            groups: cells("a group", &self.groups)?,
-        })
+impl Invitees {
+    pub fn unknown_statuses(&self) -> BTreeSet<String> {
+        let skipped = self.rows.iter().filter_map(|row| row.content.as_ref().ok()?.skipped.as_ref());
+        skipped.filter_map(|skipped| skipped.unknown_status.clone()).collect()
     }
 }
 
-/// Under the heading "Name", some lists have login names, and others the names of people.
-fn has_full_names(sheet: &Sheet, header: &Header, column: usize) -> bool {
-    if header.headings[column] != "name" {
-        return false;
+fn invitee(columns: &Columns, record: &Record<'_>, active: &[String]) -> Result<Invitee, String> {
+    if record.cells.iter().skip(columns.header.cells.len()).any(|cell| !cell.trim().is_empty()) {
+        return Err(
+            "the row has more cells than the header; put a cell that contains the delimiter in quotation marks".to_owned()
+        );
     }
 
-    let is_full_name = |record: &Record<'_>| Ok(record.text(column).is_some_and(|text| text.chars().any(is_sign_of_full_name)));
-    let sample = Sheet(sheet.0.split_inclusive('\n').take(header.line + SAMPLE_LINES).collect());
-    let rows = sample.rows(header, column, &[], is_full_name);
-    2 * rows.iter().filter(|row| row.content == Ok(true)).count() >= rows.len()
+    let cell = |what: &str, column: Option<usize>| {
+        let text = column.and_then(|column| record.text(column));
+        text.map(|text| check_intact(what, text).map(|()| text)).transpose()
+    };
+    let cells = |what: &str, columns: &[usize]| -> Result<Vec<&str>, String> {
+        columns.iter().filter_map(|column| cell(what, Some(*column)).transpose()).collect()
+    };
+
+    let skipped = why_skipped(columns, record, active);
+    let what = if columns.has_only_addresses { "the address" } else { "the login name" };
+    let login = cell(what, Some(columns.login))?.or(skipped.is_some().then_some(""));
+    let login = Mailbox::of(login.ok_or_else(|| format!("{what} is missing"))?);
+    let is_address = columns.has_only_addresses || (columns.is_derived && login.address.contains('@'));
+    let name = if is_address && skipped.is_none() { local_part(login.address)? } else { login.address };
+
+    let full_name = Some(cells("the full name", &columns.full_name)?.join(" ")).filter(|name| !name.is_empty());
+    let mail = cell("the mail address", columns.mail)?.map(Mailbox::of);
+    let name_of_mailbox = mail.as_ref().and_then(|mail| mail.name).or(login.name);
+
+    Ok(Invitee {
+        name: name.to_owned(),
+        skipped,
+        full_name: full_name.or(name_of_mailbox.map(str::to_owned)),
+        mail: mail.map(|mail| mail.address.to_owned()),
+        groups: cells("a group", &columns.groups)?.into_iter().map(str::to_owned).collect(),
+    })
 }
 
-/// Chinese, Japanese and Korean names have no space. The ranges are the scripts from kana to Han, and Hangul.
-fn is_sign_of_full_name(one: char) -> bool {
-    matches!(one, ' ' | '\u{3000}'..='\u{9fff}' | '\u{ac00}'..='\u{d7a3}')
+fn why_skipped(columns: &Columns, record: &Record<'_>, active: &[String]) -> Option<Skipped> {
+    let known = |why: String| Some(Skipped { why, unknown_status: None });
+    if is_sum(record) {
+        return known("the row is a total".to_owned());
+    }
+
+    let cell = |column: usize| record.text(column).unwrap_or_default();
+    let named = |column: usize| format!("{}={}", columns.heading(column), cell(column));
+    let is_accepted = |column: usize| active.iter().any(|status| status.to_lowercase() == named(column).to_lowercase());
+    let has = |column: usize, status: Status| status_of(&columns.header.headings[column], cell(column)) == status;
+    let with_status =
+        |status: Status| columns.status.iter().copied().find(|column| has(*column, status) && !is_accepted(*column));
+
+    if let Some(column) = with_status(Status::Inactive) {
+        return known(format!("the column {:?} says {}", columns.heading(column), cell(column)));
+    }
+    if cell(columns.login).to_uppercase().contains(GUEST_MARK) {
+        return known("the login is that of a guest".to_owned());
+    }
+
+    let column = with_status(Status::Unknown)?;
+    let why = format!("the column {:?} says {:?}, which is not known to mean active", columns.heading(column), cell(column));
+    Some(Skipped { why, unknown_status: Some(named(column)) })
+}
+
+impl Mailbox<'_> {
+    /// Reads `Romeo <romeo@example.org>`, `mailto:romeo@example.org`, or a plain cell.
+    fn of(cell: &str) -> Mailbox<'_> {
+        let (name, address) = cell.strip_suffix('>').and_then(|rest| rest.split_once('<')).unwrap_or(("", cell));
+        let name = Some(name.trim().trim_matches('"')).filter(|name| !name.is_empty());
+
+        let link = address.split_once(':').filter(|(scheme, _)| scheme.eq_ignore_ascii_case("mailto"));
+        Mailbox { name, address: link.map_or(address, |(_, address)| address).trim() }
+    }
 }
 
 /// A spreadsheet's last row often counts the others.
@@ -182,17 +140,9 @@ fn is_sum(record: &Record<'_>) -> bool {
     matches!(cells[..], [label, count] if label.trim_end_matches(':').eq_ignore_ascii_case("total") && count.parse::<u32>().is_ok())
 }
 
-fn local_part(address: &str) -> Result<String, String> {
+fn local_part(address: &str) -> Result<&str, String> {
     let (local, _) = address.split_once('@').ok_or_else(|| format!("{address:?} is no mail address"))?;
-    Ok(local.to_owned())
-}
-
-fn full_name_columns(header: &Header, login_name: usize) -> Vec<usize> {
-    match (header.column(&FULL_NAME), header.column(&FIRST_NAME), header.column(&LAST_NAME)) {
-        (Some(full), _, _) => vec![full],
-        (None, Some(first), Some(last)) => vec![first, last],
-        _ => Vec::from_iter(header.column(&["name"]).filter(|column| *column != login_name)),
-    }
+    Ok(local)
 }
 
 #[cfg(test)]
@@ -201,12 +151,35 @@ mod tests {
 
     fn shown(Row { line, content }: Row<Invitee>) -> String {
         match content {
-            Ok(Invitee { skipped: Some(why), .. }) => format!("{line} {why}"),
+            Ok(Invitee { skipped: Some(Skipped { why, .. }), .. }) => format!("{line} {why}"),
             Ok(Invitee { name, full_name, mail, groups, skipped: None }) => {
                 format!("{line} {name}/{}/{}/{}", full_name.unwrap_or_default(), mail.unwrap_or_default(), groups.join("+"))
             }
             Err(why) => format!("{line} {why:.24}"),
         }
+    }
+
+    fn read(text: &str) -> Result<Invitees, String> {
+        parse(text, &ChosenColumns::default(), &[])
+    }
+
+    #[test]
+    fn the_admin_chooses_columns_and_statuses() {
+        let text = "Kürzel;Name;Rufname;Stand;status\nann;Lee;Ann;im Dienst;x\nbob;Ray;Bob;Elternzeit;x\ncy;Fox;Cy;;x";
+        let owned = |headings: &[&str]| Some(headings.iter().map(|heading| heading.to_string()).collect());
+        let chosen = ChosenColumns {
+            login: Some("kürzel".to_owned()),
+            full_name: owned(&["Rufname", "Name"]),
+            status: owned(&["Stand"]),
+            ..ChosenColumns::default()
+        };
+
+        let invitees = parse(text, &chosen, &["stand=Im Dienst".to_owned()]).unwrap();
+        assert_eq!(Vec::from_iter(invitees.unknown_statuses()), ["Stand=", "Stand=Elternzeit"]);
+        assert_eq!(invitees.rows.into_iter().map(shown).next().unwrap(), "2 ann/Ann Lee//");
+
+        let absent = ChosenColumns { groups: owned(&["Team"]), ..chosen };
+        assert_eq!(parse(text, &absent, &[]).err().unwrap(), "no line is a header with one column \"Team\"");
     }
 
     #[test]
@@ -245,12 +218,31 @@ mod tests {
                 "username,email,status,fullname\nann,a@b,Owner,Ann\n,,Bot,Builds",
                 "2 ann/Ann/a@b/|3 the column \"status\" says Bot",
             ),
+            (
+                "mail;accountEnabled\na@b;WAHR\nb@b;FALSCH\nc@b;EPÄTOSI",
+                "2 a//a@b/|3 the column \"accountEnabled\" says FALSCH|4 the column \"accountEnabled\" says \"EPÄTOSI\", which is not known to mean active",
+            ),
+            (
+                "login,status,userType\nann@b,ACTIVE,Employee\nbob@b,DEPROVISIONED,",
+                "2 ann///|3 the column \"status\" says DEPROVISIONED",
+            ),
+            (
+                "#TYPE ADUser\nName,SamAccountName,Enabled\nAnn Lee,alee,True\nBob Ray,bray,False",
+                "3 alee/Ann Lee//|4 the column \"Enabled\" says False",
+            ),
+            ("Name;Vorname;E-Mail\nLee;Ann;ann.lee@b", "2 ann.lee/Ann Lee/ann.lee@b/"),
+            ("EMAIL ADDRESS [REQUIRED]\nAnn Lee <ann@b>\nmailto:bob@b", "2 ann/Ann Lee/ann@b/|3 bob//bob@b/"),
+            ("jid\nann@b", "2 ann@b///"),
+            ("login\nann\nbob@b", "2 ann///|3 bob///"),
+            ("login,Employment Status\nann,Active\nbob,Inactive", "2 ann///|3 the column \"Employment Status\" says Inactive"),
         ] {
-            let rows: Vec<String> = parse(text).unwrap().rows.into_iter().map(shown).collect();
+            let rows: Vec<String> = read(text).unwrap().rows.into_iter().map(shown).collect();
             assert_eq!(rows.join("|"), expected, "{text:?}");
         }
 
-        assert_eq!(parse("login,Surname,,mail").unwrap().ignored, ["Surname"]);
-        assert!(["", "ann,Ann Lee", "full name,phone", "login,login"].into_iter().all(|text| parse(text).is_err()));
+        assert_eq!(read("login,Surname,,mail").unwrap().ignored, ["Surname"]);
+        assert!(
+            ["", "ann,Ann Lee", "full name,phone", "login,login", "Name,Vorname"].into_iter().all(|text| read(text).is_err())
+        );
     }
 }

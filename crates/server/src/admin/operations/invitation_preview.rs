@@ -12,12 +12,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::task::spawn_blocking;
 
-use super::teams::confirmed_meta;
+use super::teams::{WhichGroup, confirmed_meta};
 use super::{in_time, logins};
 use crate::admin::{AdminContext, AdminError, AdminResult, Query};
 use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{CsvText, RowStateName};
+use crate::http::api::schema::{CsvText, GroupId, RowStateName, SheetText};
 use crate::sheet::Row;
+use crate::sheet::columns::ChosenColumns;
 use crate::sheet::invitees::{self, Invitee, Invitees};
 
 /// The maximum number of people in one sheet: a tenth of the quota of open invitations.
@@ -28,6 +29,9 @@ const ALL_ROWS_MAX: usize = 10 * ROWS_MAX;
 
 /// How many searches of the directory are under way. Logins keep most of its connections.
 const SEARCHES_MAX: usize = 8;
+
+/// How many unknown statuses a preview names. A column with more has no statuses.
+const UNKNOWN_STATUSES_MAX: usize = 20;
 
 const GROUP_SEPARATORS: [char; 4] = [',', ';', '|', '\n'];
 
@@ -40,6 +44,15 @@ pub struct InvitationPreview {
     /// The heading of the column of addresses from which the login names come. Missing if the sheet has login names
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub derived_from: Option<String>,
+    /// The sheet's headings
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub headings: Vec<String>,
+    /// The columns that were read
+    #[serde(default, skip_serializing_if = "ChosenColumns::is_empty")]
+    pub columns: ChosenColumns,
+    /// Up to 20 statuses for which rows were skipped although they may mean active, each as `HEADING=CELL`
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unknown_statuses: Vec<String>,
 }
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug, Default)]
@@ -47,10 +60,10 @@ pub struct PreviewRow {
     /// The line at which the row begins, from 1
     pub line: usize,
     /// `new` can be invited. `invited` has an open invitation, which a new one would end. `exists` has an account.
-    /// `skipped` is a bot, a guest, or a person who has left
+    /// `skipped` is a bot, a guest, or a person who is not known to be active
     #[schemars(with = "RowStateName")]
     pub state: RowState,
-    /// Why the row is `wrong` or `skipped`
+    /// Why the row is `wrong` or `skipped`. With `exists`, that the account has another full name than the row
     pub problem: Option<String>,
     /// The bare JID of the account. Null if the row has no valid login name
     pub account: Option<String>,
@@ -81,36 +94,50 @@ pub struct PreviewInvitations {
     /// Up to 500 people with the columns login name, full name, groups and mail. Requires the permissions `groups` and `names` too
     #[schemars(with = "CsvText")]
     pub csv: String,
+    #[serde(default, skip_serializing_if = "ChosenColumns::is_empty")]
+    #[schemars(extend("example" = {}))]
+    pub columns: ChosenColumns,
+    /// Further statuses that mean active, each as `HEADING=CELL`
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "Vec<SheetText>", extend("example" = []))]
+    pub active: Vec<String>,
+    /// The ids of groups that every row joins, besides its own
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "Vec<GroupId>", extend("example" = []))]
+    pub groups: Vec<WhichGroup>,
 }
 
 impl Query for PreviewInvitations {
     async fn read(self, context: &AdminContext<'_>) -> AdminResult<InvitationPreview> {
         let node = context.node();
         logins::check_takes_invitations(node)?;
-        let Invitees { rows, ignored, derived_from } = parse(self.csv).await?;
+        let invitees = parse(self.csv, self.columns, self.active).await?;
+        let unknown_statuses = invitees.unknown_statuses().into_iter().take(UNKNOWN_STATUSES_MAX).collect();
+        let Invitees { rows, headings, columns, ignored, derived_from } = invitees;
 
         // A lagging node would miss an open invitation, and the caller would then end a link that was sent.
         let meta = confirmed_meta(node).await?;
         meta.check_level(Feature::FullNames)?;
 
-        let mut rows: Vec<PreviewRow> = rows.into_iter().map(|row| PreviewRow::of(row, node, &meta)).collect();
+        let common: Vec<TeamId> = self.groups.iter().map(|group| Ok(group.find(&meta)?.id)).collect::<AdminResult<_>>()?;
+        let mut rows: Vec<PreviewRow> = rows.into_iter().map(|row| PreviewRow::of(row, &common, node, &meta)).collect();
         refuse_duplicates(&mut rows);
         in_time(refuse_people_of_directory(&mut rows, node)).await?;
-        mark_invited(&mut rows, node);
+        mark_invited(&mut rows, node, &meta);
 
         let warnings = warnings(&rows, &ignored, &meta);
-        Ok(InvitationPreview { rows, warnings, derived_from })
+        Ok(InvitationPreview { rows, warnings, derived_from, headings, columns, unknown_statuses })
     }
 }
 
 /// Uses a blocking thread, because thousands of short lines take a while.
-async fn parse(csv: String) -> Result<Invitees, AdminError> {
+async fn parse(csv: String, columns: ChosenColumns, active: Vec<String>) -> Result<Invitees, AdminError> {
     // Each line with a stray quotation mark reads all later ones.
     if csv.lines().filter(|line| line.contains('"')).count() > ALL_ROWS_MAX {
         return Err(AdminError::invalid(format!("the sheet has more than {ALL_ROWS_MAX} rows; split it")));
     }
 
-    let parsed = spawn_blocking(move || invitees::parse(&csv)).await;
+    let parsed = spawn_blocking(move || invitees::parse(&csv, &columns, &active)).await;
     let parsed = parsed.map_err(|cause| AdminError::unavailable(cause.to_string()))?;
     let invitees = parsed.map_err(AdminError::invalid)?;
 
@@ -128,20 +155,23 @@ async fn parse(csv: String) -> Result<Invitees, AdminError> {
 }
 
 impl PreviewRow {
-    fn of(Row { line, content }: Row<Invitee>, node: &Node, meta: &Meta) -> PreviewRow {
+    fn of(Row { line, content }: Row<Invitee>, common_groups: &[TeamId], node: &Node, meta: &Meta) -> PreviewRow {
         let mut row = PreviewRow { line, ..PreviewRow::default() };
-        if let Err(problem) = content.and_then(|invitee| row.fill(invitee, node, meta)) {
+        if let Err(problem) = content.and_then(|invitee| row.fill(invitee, common_groups, node, meta)) {
             row.refuse(problem);
         }
         row
     }
 
-    fn fill(&mut self, invitee: Invitee, node: &Node, meta: &Meta) -> Result<(), String> {
+    fn fill(&mut self, invitee: Invitee, common_groups: &[TeamId], node: &Node, meta: &Meta) -> Result<(), String> {
+        let full_name = invitee.full_name.as_deref().map(FullName::parse).transpose();
+        self.full_name = full_name.clone().ok().flatten().map(|name| name.to_string());
+
         // Such a row has no account, so it collides with no successor of the same name.
-        if let Some(why) = invitee.skipped {
+        if let Some(skipped) = invitee.skipped {
             self.state = RowState::Skipped;
-            self.problem = Some(why);
-            self.full_name = invitee.full_name.and_then(|name| Some(FullName::parse(&name).ok()?.to_string()));
+            self.full_name = self.full_name.take().or(Some(invitee.name).filter(|name| FullName::parse(name).is_ok()));
+            self.problem = Some(skipped.why);
             return Ok(());
         }
 
@@ -149,12 +179,13 @@ impl PreviewRow {
         self.account = Some(account.to_string());
         if meta.accounts().get(&account).is_some() {
             self.state = RowState::Exists;
+            self.problem = self.full_name.as_deref().and_then(|name| namesake(name, node.accounts.full_name(&account)));
             return Ok(());
         }
 
-        self.full_name = invitee.full_name.as_deref().map(FullName::parse).transpose()?.map(|name| name.to_string());
+        full_name?;
         self.mail = invitee.mail.map(check_mail).transpose()?;
-        self.groups = find_groups(&invitee.groups, meta.teams())?;
+        self.groups = find_groups(&invitee.groups, common_groups, meta.teams())?;
 
         // The sheet's author could otherwise become an admin of all rooms.
         if meta.is_admin(&account) {
@@ -174,6 +205,16 @@ impl PreviewRow {
     }
 }
 
+/// A new Bob must not pass for the Bob who has the account.
+fn namesake(of_row: &str, of_account: Option<FullName>) -> Option<String> {
+    let holder = match of_account {
+        Some(name) if name.as_str().to_lowercase() == of_row.to_lowercase() => return None,
+        Some(name) => format!("is {name}'s"),
+        None => "has no full name".to_owned(),
+    };
+    Some(format!("the account {holder}, but the row names {of_row}; another person needs another login name"))
+}
+
 /// Only catches shifted cells and lists. The program that sends the mail knows the rules.
 fn check_mail(mail: String) -> Result<String, String> {
     if mail.matches('@').count() != 1 || mail.contains(char::is_control) {
@@ -182,8 +223,8 @@ fn check_mail(mail: String) -> Result<String, String> {
     Ok(mail)
 }
 
-fn find_groups(cells: &[String], teams: &Teams) -> Result<Vec<TeamId>, String> {
-    let mut ids = Vec::new();
+fn find_groups(cells: &[String], common: &[TeamId], teams: &Teams) -> Result<Vec<TeamId>, String> {
+    let mut ids = common.to_vec();
     for cell in cells {
         // The name of a group may contain a separator.
         if let Some(team) = teams.named(cell) {
@@ -238,14 +279,18 @@ async fn refuse_if_in_directory(row: &mut PreviewRow, node: &Node) -> Result<(),
     Ok(())
 }
 
-fn mark_invited(rows: &mut [PreviewRow], node: &Node) {
+/// A row without groups takes those of its open invitation, which a new link would otherwise lose.
+fn mark_invited(rows: &mut [PreviewRow], node: &Node, meta: &Meta) {
     let open = node.accounts.pending_invitations().into_iter().filter(|pending| pending.is_open);
-    let ids: HashMap<_, _> = open.filter_map(|open| Some((open.invitation.account?, open.id))).collect();
+    let open: HashMap<_, _> = open.filter_map(|open| Some((open.invitation.account.clone()?, open))).collect();
 
     for row in rows {
-        if let Some(id) = row.new_account().and_then(|account| ids.get(&account)) {
-            row.state = RowState::Invited;
-            row.invitation = Some(id.to_string());
+        let Some(pending) = row.new_account().and_then(|account| open.get(&account)) else { continue };
+        row.state = RowState::Invited;
+        row.invitation = Some(pending.id.to_string());
+
+        if row.groups.is_empty() {
+            row.groups = pending.invitation.teams.iter().copied().filter(|id| meta.teams().get(*id).is_some()).collect();
         }
     }
 }
@@ -257,6 +302,11 @@ fn warnings(rows: &[PreviewRow], ignored: &[String], meta: &Meta) -> Vec<String>
     }
     if web_url(meta).is_none() {
         warnings.push("few clients can open the links; for links that work in a browser, set `web_url` first".to_owned());
+    }
+
+    let ungrouped = rows.iter().filter(|row| row.state == RowState::New && row.groups.is_empty()).count();
+    if ungrouped > 0 && meta.teams().iter().next().is_some() {
+        warnings.push(format!("no group is chosen for {ungrouped} of these people, who will start without contacts and rooms"));
     }
 
     let mut joining: BTreeMap<TeamId, usize> = BTreeMap::new();

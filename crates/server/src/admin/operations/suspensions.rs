@@ -33,6 +33,9 @@ pub struct AccountLine {
     /// Whether a round has found its entry in the directory gone or disabled, and nobody has logged in since
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_left: bool,
+    /// Whether a lockout has ended its password, and it has no new one yet
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub locked_out: bool,
     /// Whether it is a console admin
     #[serde(default)]
     pub admin: bool,
@@ -62,6 +65,7 @@ impl AccountLine {
             source: SourceKind::of(&account.source),
             suspended: account.is_suspended,
             has_left: account.has_left_source,
+            locked_out: account.locked_out_keys.is_some() && !account.source.is_outside(),
             admin: account.is_admin,
             full_name,
             last_login: last_login.map(|time| time.0),

@@ -15,10 +15,11 @@ use crate::args::{AsJson, WhichNode};
 use crate::cli::listing;
 use crate::cli::moving::report::{Fate, Kind, Remark, Report};
 use crate::cli::moving::{ask, progress};
+use crate::sheet::columns::ChosenColumns;
 use crate::{sheet, terminal};
 
 /// The arguments that describe a single invitation.
-const SINGLE: [&str; 3] = ["name", "full_name", "groups"];
+const SINGLE: [&str; 2] = ["name", "full_name"];
 
 #[derive(Args, Clone, Debug)]
 pub struct SheetArgs {
@@ -34,21 +35,38 @@ pub struct SheetArgs {
     /// Only check the rows. With --json, print them
     #[arg(long, requires = "from", conflicts_with_all = SINGLE)]
     dry_run: bool,
+    #[command(flatten)]
+    columns: ChosenColumns,
+    /// A further status that means active, as HEADING=CELL; can be repeated. Rows with an unknown status are skipped
+    #[arg(long, value_name = "STATUS", requires = "from")]
+    active: Vec<String>,
 }
 
 impl SheetArgs {
-    pub(super) fn run(&self, from: &Path, form: &AsJson, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
+    /// Every row joins `groups`.
+    pub(super) fn run(
+        &self,
+        from: &Path,
+        groups: &[WhichGroup],
+        form: &AsJson,
+        node: &WhichNode,
+        out: &mut impl Write,
+    ) -> Result<(), CliError> {
         if form.json && !self.dry_run {
             return Err(CliError::Refused("with --from, --json needs --dry-run; the links go to the file of --out".to_owned()));
         }
 
-        let preview = preview(from, node)?;
+        let preview = self.preview(from, groups, node)?;
         if form.json {
             return out.write_all(listing::json(&preview)?.as_bytes()).map_err(CliError::Output);
         }
 
         let report = Report::default();
         preview.warnings.iter().for_each(|warning| report.note(Remark::Warning, from.display(), warning));
+        for status in &preview.unknown_statuses {
+            report.note(Remark::Warning, from.display(), format!("if this status means active, give --active {status:?}"));
+        }
+
         let saved = SavedLinks::read(&self.out).map_err(|cause| self.unwritable(&cause))?;
         let invitees = self.choose(&preview.rows, &saved, &report);
         if let Some(heading) = &preview.derived_from {
@@ -70,6 +88,23 @@ impl SheetArgs {
         report.print(ended, out)
     }
 
+    fn preview(&self, from: &Path, groups: &[WhichGroup], node: &WhichNode) -> Result<InvitationPreview, CliError> {
+        let unusable = |why: String| CliError::Refused(format!("cannot invite from {}: {why}", from.display()));
+        let csv = sheet::read(from).map_err(unusable)?;
+        let request =
+            PreviewInvitations { csv, columns: self.columns.clone(), active: self.active.clone(), groups: groups.to_vec() };
+        if request.encode().is_ok_and(|line| line.len() > SHEET_BYTES_MAX) {
+            return Err(unusable(format!(
+                "it does not fit into a request of {SHEET_BYTES_MAX} bytes; split it, or remove columns"
+            )));
+        }
+
+        match obtain(node, &request) {
+            Err(CliError::Refused(why)) => Err(unusable(why)),
+            other => other,
+        }
+    }
+
     /// Returns the rows that get a link, and reports the others.
     fn choose<'a>(&self, rows: &'a [PreviewRow], saved: &SavedLinks, report: &Report) -> Vec<&'a PreviewRow> {
         let skip = |row, why: &str| {
@@ -84,7 +119,7 @@ impl SheetArgs {
                 RowState::Invited if saved.has_link_of(row) => report.count(Kind::Invitations, Fate::Unchanged, 1),
                 RowState::Invited if !self.renew => skip(row, &unsaved),
                 RowState::Invited | RowState::New => invitees.push(row),
-                RowState::Exists => skip(row, "the account exists"),
+                RowState::Exists => skip(row, row.problem.as_deref().unwrap_or("the account exists")),
                 RowState::Skipped => skip(row, row.problem.as_deref().unwrap_or_default()),
                 RowState::Wrong => report.refuse(Kind::Invitations, subject(row), row.problem.clone().unwrap_or_default()),
             }
@@ -113,19 +148,6 @@ impl SheetArgs {
 
     fn unwritable(&self, cause: &io::Error) -> CliError {
         CliError::Refused(format!("cannot save the links in {}: {cause}", self.out.display()))
-    }
-}
-
-fn preview(from: &Path, node: &WhichNode) -> Result<InvitationPreview, CliError> {
-    let unusable = |why: String| CliError::Refused(format!("cannot invite from {}: {why}", from.display()));
-    let request = PreviewInvitations { csv: sheet::read(from).map_err(unusable)? };
-    if request.encode().is_ok_and(|line| line.len() > SHEET_BYTES_MAX) {
-        return Err(unusable(format!("it does not fit into a request of {SHEET_BYTES_MAX} bytes; split it, or remove columns")));
-    }
-
-    match obtain(node, &request) {
-        Err(CliError::Refused(why)) => Err(unusable(why)),
-        other => other,
     }
 }
 

@@ -81,6 +81,8 @@ schemas! {
     Invitation = text(JID_CHARS_MAX), {"example": "5f1c0a7be2d94e63"};
     /// It may have any character, so that its reader can name the line of a wrong one.
     CsvText = json_schema!({"type": "string"}), {"contentMediaType": "text/csv", "example": "login,full name\nromeo,Romeo Montague"};
+    /// A heading or a cell of a spreadsheet.
+    SheetText = text(JID_CHARS_MAX), {"minLength": 0, "example": "login"};
     RowStateName = one_of(&["new", "invited", "exists", "skipped", "wrong"]), {};
     ReasonText = text(REASON.max()), {"description": "The reason shown to the affected users", "example": "spring cleaning"};
     SuspensionReason = text(crate::admin::operations::suspensions::REASON_CHARS_MAX), {"example": "on leave until May"};

@@ -8,7 +8,7 @@ use conclave_testkit::{Execute, Finished};
 use expect_test::expect;
 use serde_json::json;
 
-use crate::common::account::use_link;
+use crate::common::account::{CHOSEN, use_link};
 use crate::common::api::{Api, JSON};
 use crate::common::{CONCLAVE, RawClient, Reach, between};
 
@@ -50,7 +50,8 @@ fn wrong_rows_are_named_by_line_and_the_others_get_links_that_work() {
         ("--dry-run", "invitations: 2 new"),
         ("--out staff.csv", "not a file of links"),
         ("--out absent/links.csv", "cannot save the links"),
-        ("--group Garden", "cannot be used with"),
+        ("--group Cellar", "there is no group"),
+        ("--status-column Rank", "one column \"Rank\""),
     ] {
         let (succeeded, said) = run(&api, &format!("user invite --from staff.csv {flags}")).outcome();
         assert!(!succeeded && said.contains(part), "{flags}: {said}");
@@ -92,7 +93,7 @@ fn wrong_rows_are_named_by_line_and_the_others_get_links_that_work() {
     assert!(links.contains("\r\n\"cy@localhost\",\"'=1+1\",\"\",\"xmpp:cy@"), "{links}");
 
     let stranger = RawClient::after(api.node.status().addresses.c2s[0], 1, "nobody", "unbound");
-    use_link(stranger, &between(&links, "zoe@example.com\",\"", "\""), "zoe", "password");
+    use_link(stranger, &between(&links, "zoe@example.com\",\"", "\""), "zoe", CHOSEN);
     assert!(run(&api, "user name zoe").success().contains("Zoë <b>"));
     let groups = run(&api, "group list --account zoe").success();
     assert!(groups.contains("Garden") && groups.contains("Kitchen") && !groups.contains("Sales"), "{groups}");
@@ -142,4 +143,21 @@ fn an_import_adds_full_names_and_changes_none() {
     import("ann,secret,Another\nbob,secret,Bob Ray");
     assert!(run(&api, "user name ann").success().contains("Ann Lee"));
     assert!(run(&api, "user name bob").success().contains("Bob Ray"));
+}
+
+#[test]
+fn flags_choose_the_columns_the_statuses_and_a_group() {
+    let api = Api::start();
+    run(&api, "group create Garden").success();
+    let sheet = "Kürzel;Rufname;Name;Weg;Stand\nal;Ann;Lee;FALSCH;da\nbr;Bob;Ray;WAHR;da\ncf;Cy;Fox;FALSCH;fort";
+    fs::write(api.node.dir.join("staff.csv"), sheet).unwrap();
+
+    let columns =
+        "--login-column Kürzel --full-name-column Rufname --full-name-column Name --status-column Weg --status-column Stand";
+    let invite = |flags: &str| run(&api, &format!("user invite --from staff.csv {columns} {flags}")).outcome().1;
+    assert!(invite("--dry-run").contains("--active \"Weg=FALSCH\""));
+    assert!(invite("--active Weg=FALSCH --active Stand=da --group Garden").contains("invitations: 1 new, 2 skipped"));
+
+    let listed = run(&api, "user invitations").success();
+    assert!(listed.contains("for al@localhost (Ann Lee)") && listed.contains("groups: 1"), "{listed}");
 }
