@@ -57,12 +57,14 @@ const FILES: &[File] = embed![
     "pages/names.js",
     "pages/people.js",
     "pages/person.js",
+    "pages/person_picker.js",
     "pages/room.js",
     "pages/room_actions.js",
     "pages/room_options.js",
     "pages/rooms.js",
     "pages/settings.js",
     "pages/spreadsheet.js",
+    "pages/spreadsheet_choices.js",
     "pages/spreadsheet_files.js",
     "pages/trash.js",
     "session.js",
@@ -78,6 +80,7 @@ const FILES: &[File] = embed![
     "ui/notice.js",
     "ui/quantity.js",
     "ui/widgets.js",
+    "ui/wording.js",
 ];
 
 pub(super) fn router<S: Clone + Send + Sync + 'static>() -> Router<S> {

@@ -1,5 +1,7 @@
 // Calls the HTTP API. The token is in no cookie, because a cookie would also go to the other ports of this host.
 
+import { inConsoleWords } from "./ui/wording.js";
+
 /** @typedef {Record<string, string | number | null | undefined>} Query Empty values are left out. */
 
 const TOKEN_KEY = "conclave-token";
@@ -9,6 +11,9 @@ const CALL_TIMEOUT_MS = 35_000;
 
 /** The pauses before each retry. Together they outlast a failover, and the replication of a new token. */
 const RETRY_PAUSES_MS = [300, 1200];
+
+/** The API's largest page. */
+export const PAGE_ITEMS_MAX = 200;
 
 /** The status of a call that got no response from a node. */
 const NO_RESPONSE = 0;
@@ -114,7 +119,9 @@ export async function callOnce(method, target, body, timeoutMs = CALL_TIMEOUT_MS
   }
 
   if (response.ok) return json;
-  throw new ApiError(json ? response.status : NO_RESPONSE, json?.detail ?? `The server responded with ${response.status}.`);
+
+  const detail = json?.detail ?? `The server responded with ${response.status}.`;
+  throw new ApiError(json ? response.status : NO_RESPONSE, inConsoleWords(detail));
 }
 
 /**
@@ -125,4 +132,20 @@ export async function callOnce(method, target, body, timeoutMs = CALL_TIMEOUT_MS
 export async function getPage(target, key, values) {
   const page = await get(target, values);
   return { items: page[key], next: page.next };
+}
+
+/**
+ * Fetches all pages of a list that has a small limit.
+ * @param {string} target @param {string} key @param {Query} values
+ */
+export async function getAll(target, key, values = {}) {
+  const all = [];
+  let after;
+  do {
+    const page = await getPage(target, key, { ...values, after, limit: PAGE_ITEMS_MAX });
+    all.push(...page.items);
+    after = page.next;
+  } while (after);
+
+  return all;
 }

@@ -6,6 +6,7 @@ import { el } from "../ui/dom.js";
 import { field, input, optional, text } from "../ui/fields.js";
 import { dateTime } from "../ui/format.js";
 import { loader, pagedList } from "../ui/loader.js";
+import { notify } from "../ui/notice.js";
 import { badge, button, card, empty, itemLink, row, small } from "../ui/widgets.js";
 
 /** @typedef {{ jid: string, reason: string | null, actor: string, time: number }} Ban */
@@ -57,8 +58,11 @@ function banEverywhere(jid) {
     ],
     verb: "Ban",
     danger: true,
-    submit: (form) => call("PUT", path`/bans/${jid ?? text(form, "jid")}`, { reason: optional(form, "reason") }),
-    done: "The address is banned.",
+    async submit(form) {
+      const address = jid ?? text(form, "jid");
+      await call("PUT", path`/bans/${address}`, { reason: optional(form, "reason") });
+      notify(`Banned ${address} everywhere.`);
+    },
   });
 }
 

@@ -1,6 +1,6 @@
 // Moderates one room: its messages, and its log of bans, mutes and roles.
 
-import { call, getPage, path, query } from "../api.js";
+import { PAGE_ITEMS_MAX, call, getPage, path, query } from "../api.js";
 import { ban, mute, reasonField, roomLink, unmute } from "../pages/room_actions.js";
 import { accountJid, may, roomDomains } from "../session.js";
 import { ask } from "../ui/dialog.js";
@@ -22,9 +22,6 @@ import { content, isRetractionNotice, messageCell, senderCell } from "./message.
  * @property {string | null} reason
  * @property {number | null} until
  */
-
-/** The API's largest page, which is also a room's whole log. */
-const PAGE_ITEMS_MAX = 200;
 
 /** @param {string} room */
 export function roomModerationPage(room) {
@@ -103,6 +100,7 @@ function log(room) {
   const list = pagedList({
     columns: ["Account", "Change", "By", "When"],
     async fetch(paging) {
+      // The largest page has a room's whole log.
       const { items } = await getPage(path`/rooms/${room}/moderations`, "moderations", { limit: PAGE_ITEMS_MAX });
       return pageOf(items.reverse(), paging);
     },

@@ -1,6 +1,7 @@
 // Moderates one sender in all rooms: first stop it, then clean up.
 
-import { suspend } from "../pages/account_actions.js";
+import { accountBadges, reinstate, suspend } from "../pages/account_actions.js";
+import { accountLine } from "../pages/person_picker.js";
 import { reasonField } from "../pages/room_actions.js";
 import { may, session } from "../session.js";
 import { ask, form } from "../ui/dialog.js";
@@ -54,8 +55,13 @@ function access(jid) {
   if (!may(permission)) return empty("Not shown", `This needs the permission \`${permission}\`.`);
   if (!isLocal) return banStatus(jid);
 
-  const action = button("Suspend", () => suspend(jid), { kind: "danger" });
-  return el("div", { class: "padded" }, row(action, itemLink("people", jid, "Show the account")));
+  return loader(async () => {
+    const line = await accountLine(jid);
+    if (!line) return empty("There is no such account", "A nick is no login name. A room's messages show their senders' addresses.");
+
+    const action = line.suspended ? button("Reinstate", () => reinstate(jid)) : button("Suspend", () => suspend(jid), { kind: "danger" });
+    return el("div", { class: "stack padded" }, accountBadges(line), row(action, itemLink("people", jid, "Show the account")));
+  }).element;
 }
 
 /**

@@ -9,7 +9,7 @@ import { showLink } from "../ui/link.js";
 import { warn } from "../ui/notice.js";
 import { badge, button, row, small } from "../ui/widgets.js";
 
-/** @typedef {{ has_left?: boolean, last_login?: number, suspended_since?: number, suspension_reason?: string }} Notes */
+/** @typedef {{ has_left?: boolean, locked_out?: boolean, last_login?: number, suspended_since?: number, suspension_reason?: string }} Notes */
 /** @typedef {Notes & { account: string, source: keyof typeof SOURCES, suspended: boolean, admin: boolean, full_name?: string }} Account */
 
 export const SOURCES = { password: "Password", ldap: "LDAP", token: "An issuer's token" };
@@ -22,8 +22,8 @@ const AFTER_LOCKOUT = [
 ];
 
 /** @param {Account} line */
-export function accountBadges({ suspended, admin, has_left, suspended_since, suspension_reason }) {
-  const state = suspended ? "suspended" : has_left && "out of the directory";
+export function accountBadges({ suspended, admin, has_left, locked_out, suspended_since, suspension_reason }) {
+  const state = (suspended && "suspended") || (has_left && "out of the directory") || (locked_out && "locked out");
   const badges = row(state ? badge(state, "warn") : badge("active"), admin && badge("console admin", "accent"));
   if (!suspended_since) return badges;
 
@@ -97,7 +97,7 @@ export function suspend(account) {
 }
 
 /** @param {string} account */
-function reinstate(account) {
+export function reinstate(account) {
   ask({
     title: `Reinstate ${account}?`,
     text: "It can log in again.",

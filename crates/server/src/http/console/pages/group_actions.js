@@ -1,6 +1,6 @@
 // The changes of a group.
 
-import { call, get, getPage, isTransient, path } from "../api.js";
+import { call, get, getAll, isTransient, path } from "../api.js";
 import { accountJid, may, roomJid } from "../session.js";
 import { ask, confirmLoss } from "../ui/dialog.js";
 import { checkbox, field, input, suggestions, text, words } from "../ui/fields.js";
@@ -21,15 +21,15 @@ const NAMES_MAX = 10;
 /** Fetches all groups, of which there are at most 500, and sorts them by name. */
 export async function allGroups() {
   /** @type {GroupLine[]} */
-  const groups = [];
-  let after;
-  do {
-    const page = await getPage("/groups", "groups", { after });
-    groups.push(...page.items);
-    after = page.next;
-  } while (after);
-
+  const groups = await getAll("/groups", "groups");
   return groups.sort((a, b) => a.name.localeCompare(b.name));
+}
+
+/** @param {number[]} ids @param {GroupName[]} known */
+export function groupNames(ids, known) {
+  // Only a login that may read the groups knows any.
+  const unknown = may("groups") ? "a deleted group" : "a group";
+  return ids.map((id) => known.find((group) => group.id === id)?.name ?? unknown).join(", ");
 }
 
 /**
@@ -37,19 +37,12 @@ export async function allGroups() {
  * @param {string} done @param {Progress} progress
  */
 export function report(done, { pending, remaining = [] }) {
-  const warnings = [];
-  if (pending.length) warnings.push(`The change is stored, but has yet to take effect on ${plural(pending.length, "shard")}.`);
+  const text = pending.length ? `${done} It takes effect by itself in the remaining rooms and accounts once their node responds.` : done;
+  if (!remaining.length) return notify(text);
 
-  if (remaining.length) {
-    const named = remaining
-      .slice(0, NAMES_MAX)
-      .map(({ room, jid, affiliation }) => `${jid} is ${affiliation} in ${localPart(room)}`);
-    if (remaining.length > NAMES_MAX) named.push(`and ${remaining.length - NAMES_MAX} more`);
-    warnings.push(`Affiliations that the group did not give remain: ${named.join(", ")}.`);
-  }
-
-  if (warnings.length) warn([done, ...warnings].join(" "));
-  else notify(done);
+  const named = remaining.slice(0, NAMES_MAX).map(({ room, jid, affiliation }) => `${jid} is ${affiliation} in ${localPart(room)}`);
+  if (remaining.length > NAMES_MAX) named.push(`and ${remaining.length - NAMES_MAX} more`);
+  warn(`${text} Affiliations that the group did not give remain: ${named.join(", ")}.`);
 }
 
 /** @param {GroupOptions} options */
@@ -105,8 +98,13 @@ export function addMembers({ id, name }) {
     ],
     verb: "Add",
     async submit(form) {
-      const accounts = words(form, "accounts").map(accountJid);
-      report(`Added ${plural(accounts.length, "member")}.`, await call("POST", path`/groups/${id}/members`, { accounts }));
+      const accounts = [...new Set(words(form, "accounts").map((name) => accountJid(name).toLowerCase()))];
+      /** @type {Group} */
+      const { members } = await get(path`/groups/${id}`);
+      const added = accounts.filter((account) => !members.includes(account));
+
+      const done = added.length ? `Added ${plural(added.length, "member")}.` : "Nobody was added who was no member yet.";
+      report(done, await call("POST", path`/groups/${id}/members`, { accounts }));
     },
   });
 }

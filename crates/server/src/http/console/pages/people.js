@@ -9,6 +9,7 @@ import { messageOf, number, plural, sentence } from "../ui/format.js";
 import { pagedList } from "../ui/loader.js";
 import { notify } from "../ui/notice.js";
 import { button, card, empty, heading, itemLink } from "../ui/widgets.js";
+import { inConsoleWords } from "../ui/wording.js";
 import { SOURCES, accountActions, accountBadges, lastLogin } from "./account_actions.js";
 import { invite } from "./invitations.js";
 import { withName } from "./names.js";
@@ -81,7 +82,7 @@ async function create(request) {
 function offerUndo(deleted, request) {
   ask({
     title: `${deleted.name} is in the Trash`,
-    text: `It was ${deleted.cause}. A new account of this name erases it, with its contacts and messages. That cannot be undone.`,
+    text: `It was ${inConsoleWords(deleted.cause)}. A new account of this name erases it, with its contacts and messages. That cannot be undone.`,
     fields: button("Bring it back instead", () => {
       closeDialogs();
       undo(deleted);

@@ -1,7 +1,7 @@
 // The page of one account.
 
 import { call, get, getPage, path } from "../api.js";
-import { may } from "../session.js";
+import { accountJid, may } from "../session.js";
 import { ask } from "../ui/dialog.js";
 import { localPart, number } from "../ui/format.js";
 import { loader, pagedList } from "../ui/loader.js";
@@ -9,13 +9,15 @@ import { button, card, empty, heading, itemLink, table } from "../ui/widgets.js"
 import { SOURCES, accountActions, accountBadges, lastLogin } from "./account_actions.js";
 import { removeMember } from "./group_actions.js";
 import { nameTable } from "./names.js";
-import { roomLink } from "./room_actions.js";
+import { accountLine } from "./person_picker.js";
+import { AFFILIATIONS, roomLink } from "./room_actions.js";
 
-/** @import { Account } from "./account_actions.js" */
 /** @import { GroupLine } from "./group_actions.js" */
 
-/** @param {string} account */
-export function personPage(account) {
+/** @param {string} name */
+export function personPage(name) {
+  const account = accountJid(name);
+
   return [
     heading(localPart(account), account),
     card("Account", loader(() => summary(account)).element),
@@ -28,9 +30,7 @@ export function personPage(account) {
 
 /** @param {string} account */
 async function summary(account) {
-  /** @type {{ details: Account[] }} */
-  const { details } = await get("/accounts", { prefix: account, limit: 1 });
-  const line = details.find((line) => line.account === account);
+  const line = await accountLine(account);
   if (!line) return empty("This account does not exist", "It may have been deleted.");
 
   const cells = [accountBadges(line), SOURCES[line.source], lastLogin(line), accountActions(line)];
@@ -83,7 +83,7 @@ function rooms(account) {
     columns: ["Room", "Affiliation", "Present as"],
     fetch: (paging) => getPage(path`/accounts/${account}/rooms`, "rooms", paging),
     /** @param {{ room: string, affiliation: string, nicks: string[] }} line */
-    cells: ({ room, affiliation, nicks }) => [roomLink(room), affiliation, nicks.join(", ")],
+    cells: ({ room, affiliation, nicks }) => [roomLink(room), AFFILIATIONS[affiliation], nicks.join(", ")],
     whenEmpty: () => empty("In no room"),
   });
   return card("Rooms", list.element);

@@ -1,11 +1,13 @@
 // What an admin does to a room, and to the people in it.
 
-import { call, get, path, query } from "../api.js";
-import { accountJid, may, session } from "../session.js";
-import { ask, confirmLoss } from "../ui/dialog.js";
+import { call, path, query } from "../api.js";
+import { may, session } from "../session.js";
+import { ask } from "../ui/dialog.js";
 import { checkbox, field, input, optional, select, text } from "../ui/fields.js";
 import { localPart } from "../ui/format.js";
+import { notify } from "../ui/notice.js";
 import { itemLink, small } from "../ui/widgets.js";
+import { personField, pickedPerson } from "./person_picker.js";
 
 /** @typedef {{ nick: string, jid: string, role: string, until?: number | null }} Occupant */
 /** @typedef {{ jid: string, affiliation: string, nick?: string, reason?: string, until?: number | null }} Affiliate */
@@ -27,7 +29,7 @@ export const AFFILIATIONS = { member: "member", admin: "admin", owner: "owner", 
 
 const ROLES = { moderator: "Moderator: kicks and grants voice", participant: "Participant: speaks", visitor: "Visitor: reads" };
 
-/** By seconds. */
+/** @type {Record<string, string>} By seconds. */
 const DURATIONS = { 600: "10 minutes", 3600: "1 hour", 86400: "1 day", 604800: "1 week" };
 
 /** @param {string} room */
@@ -79,18 +81,20 @@ export function affiliate(room, current) {
     title: current ? `Change the affiliation of ${current.jid}` : "Add an affiliation",
     text: 'A new affiliation outlasts a removal from a group. To let the groups decide again, choose "none".',
     fields: [
-      !current && [accountField(), checkbox("This is a whole domain", "domain")],
+      !current && [personField(room), checkbox("This is a whole domain", "domain")],
       current?.until ? small("Saving a ban here removes its time limit.") : null,
       field("Affiliation", select("affiliation", AFFILIATIONS, current?.affiliation), '"none" ends a membership or a ban.'),
       reasonField(),
     ],
     verb: "Save",
     async submit(form) {
-      const jid = current?.jid ?? (form.has("domain") ? text(form, "jid") : await checkedAccount(form));
-      const change = { affiliation: form.get("affiliation"), domain: !jid.includes("@"), reason: optional(form, "reason") };
-      return call("PUT", path`/rooms/${room}/affiliations/${jid}`, change);
+      const jid = current?.jid ?? (form.has("domain") ? text(form, "jid") : await pickedPerson(room, form));
+      const affiliation = text(form, "affiliation");
+      const change = { affiliation, domain: !jid.includes("@"), reason: optional(form, "reason") };
+
+      await call("PUT", path`/rooms/${room}/affiliations/${jid}`, change);
+      notify(`${jid} ${affiliation === "none" ? "has no affiliation of its own" : `is ${AFFILIATIONS[affiliation]}`} in ${localPart(room)}.`);
     },
-    done: "Saved.",
   });
 }
 
@@ -121,18 +125,16 @@ export function kick(room, nick) {
 /** @param {string} room @param {string} [jid] Without it, the dialog asks for the account. */
 export function ban(room, jid) {
   ask({
-    title: `Ban ${jid ?? "an account"}?`,
+    title: `Ban ${jid ?? "a person"}?`,
     text: `The account leaves ${localPart(room)}, loses its affiliation, and cannot join while the ban lasts.`,
-    fields: [!jid && accountField(), field("For", select("seconds", { ...DURATIONS, "": "No limit" }, "")), reasonField()],
+    fields: [!jid && personField(room), field("For", select("seconds", { ...DURATIONS, "": "No limit" }, "")), reasonField()],
     verb: "Ban",
     danger: true,
     async submit(form) {
-      return call("PUT", path`/rooms/${room}/affiliations/${jid ?? (await checkedAccount(form))}`, {
-        affiliation: "outcast",
-        ...terms(form),
-      });
+      const person = jid ?? (await pickedPerson(room, form));
+      await call("PUT", path`/rooms/${room}/affiliations/${person}`, { affiliation: "outcast", ...terms(form) });
+      notify(`Banned ${person} from ${localPart(room)}${duration(form)}.`);
     },
-    done: "The account is banned.",
   });
 }
 
@@ -153,24 +155,30 @@ export function unban(room, jid) {
 /** @param {string} room @param {string} [jid] */
 export function mute(room, jid) {
   ask({
-    title: `Mute ${jid ?? "an account"}?`,
+    title: `Mute ${jid ?? "a person"}?`,
     text: `The account can read ${localPart(room)}, but cannot write there.`,
-    fields: [!jid && accountField(), field("For", select("seconds", DURATIONS)), reasonField()],
+    fields: [!jid && personField(room), field("For", select("seconds", DURATIONS)), reasonField()],
     verb: "Mute",
     danger: true,
-    submit: async (form) => call("PUT", path`/rooms/${room}/mutes/${jid ?? (await checkedAccount(form))}`, terms(form)),
-    done: "The account is muted.",
+    async submit(form) {
+      const person = jid ?? (await pickedPerson(room, form));
+      await call("PUT", path`/rooms/${room}/mutes/${person}`, terms(form));
+      notify(`Muted ${person} in ${localPart(room)}${duration(form)}.`);
+    },
   });
 }
 
 /** @param {string} room @param {string} [jid] */
 export function unmute(room, jid) {
   ask({
-    title: `Unmute ${jid ?? "an account"}?`,
-    fields: !jid && accountField(),
+    title: `Unmute ${jid ?? "a person"}?`,
+    fields: !jid && personField(room),
     verb: "Unmute",
-    submit: (form) => call("DELETE", path`/rooms/${room}/mutes/${jid ?? typedAccount(form)}`),
-    done: "The mute has ended.",
+    async submit(form) {
+      const person = jid ?? (await pickedPerson(room, form));
+      await call("DELETE", path`/rooms/${room}/mutes/${person}`);
+      notify(`${person} is not muted in ${localPart(room)} now.`);
+    },
   });
 }
 
@@ -178,32 +186,13 @@ export function reasonField() {
   return field("Reason (optional)", input("reason"), "The occupants see it.");
 }
 
-function accountField() {
-  return field("Account", input("jid", { required: true }));
-}
-
-/** @param {FormData} form */
-function typedAccount(form) {
-  return accountJid(text(form, "jid"));
-}
-
-/**
- * Asks first if the name has no account. It may be a typo, and its next holder would get what the name has.
- * @param {FormData} form
- */
-async function checkedAccount(form) {
-  const jid = typedAccount(form);
-  if (!may("accounts") || !jid.toLowerCase().endsWith(`@${session.domain}`)) return jid;
-
-  /** @type {{ accounts: string[] }} */
-  const { accounts } = await get("/accounts", { prefix: jid, limit: 1 });
-  if (accounts[0] !== jid.toLowerCase()) {
-    await confirmLoss(`There is no account ${jid}`, "Check the name. This will apply to whoever gets it later.", "Use this name");
-  }
-  return jid;
-}
-
 /** @param {FormData} form */
 function terms(form) {
   return { seconds: Number(form.get("seconds")) || undefined, reason: optional(form, "reason") };
+}
+
+/** @param {FormData} form */
+function duration(form) {
+  const chosen = DURATIONS[text(form, "seconds")];
+  return chosen ? ` for ${chosen}` : "";
 }

@@ -107,10 +107,20 @@ function edit(room, topic, options, old) {
       if (changes.roomsecret?.[0] === "") changes.passwordprotectedroom = ["0"];
 
       await confirmLosses(old, changes);
-      await call("PATCH", path`/rooms/${room}`, { options: changes });
+      await call("PATCH", path`/rooms/${room}`, { options: changes }).catch(nameOptions);
     },
     done: "Saved.",
   });
+}
+
+/**
+ * Puts the form's labels into an error, in the place of the protocol's names.
+ * @param {Error} error
+ */
+function nameOptions(error) {
+  const all = Object.values(TOPICS).flat();
+  error.message = error.message.replace(/`?muc#roomconfig_(\w+)`?/g, (_, name) => `“${all.find((it) => it.name === name)?.label ?? name}”`);
+  throw error;
 }
 
 /** @param {Values} old @param {Values} changes */

@@ -3,15 +3,17 @@
 import { call, hasStatus } from "../api.js";
 import { may } from "../session.js";
 import { ask, form, showDialog } from "../ui/dialog.js";
-import { el } from "../ui/dom.js";
-import { checkbox, field, input } from "../ui/fields.js";
+import { el, fill } from "../ui/dom.js";
+import { checkbox, field, input, optional } from "../ui/fields.js";
 import { localPart, messageOf, plural, prose, sentence } from "../ui/format.js";
 import { clearNotice, warn } from "../ui/notice.js";
 import { badge, banner, button, row, small, table } from "../ui/widgets.js";
-import { allGroups } from "./group_actions.js";
+import { allGroups, groupNames } from "./group_actions.js";
+import { sheetChoices } from "./spreadsheet_choices.js";
 import { linksAsCsv, readSheet } from "./spreadsheet_files.js";
 
 /** @import { GroupName } from "./group_actions.js" */
+/** @import { Reading, SheetRequest } from "./spreadsheet_choices.js" */
 /** @import { Link } from "./spreadsheet_files.js" */
 /**
  * @typedef {object} Person A row of the sheet.
@@ -24,11 +26,12 @@ import { linksAsCsv, readSheet } from "./spreadsheet_files.js";
  * @property {number[]} groups
  * @property {Link} [link] Set once this dialog has invited the person.
  */
-/** @typedef {{ rows: Person[], warnings: string[], derived_from?: string }} Preview */
+/** @typedef {Reading & { rows: Person[], warnings: string[], derived_from?: string }} Preview */
 
 /** In the order of the table: what needs attention comes first. */
 const STATES = /** @type {const} */ ({
   wrong: { label: "wrong", tone: "bad" },
+  taken: { label: "name taken", tone: "warn" },
   invited: { label: "already invited", tone: "warn" },
   new: { label: "to invite", tone: "good" },
   skipped: { label: "skipped", tone: "plain" },
@@ -49,39 +52,82 @@ function chooseFile() {
   const body = form(
     [
       el("p", {}, prose("The sheet needs a column `login name` or `mail`. It may have `full name` and `groups`.")),
-      el("p", {}, "The exports of Google Workspace, Entra ID and Slack work as they are."),
+      el("p", {}, "The exports of Google Workspace, Entra ID, Active Directory, Okta and Slack work as they are."),
       field("CSV file", control, "Up to 500 people. You see all rows before anybody is invited."),
+      field("Heading of the login names (optional)", input("login"), "Only needed if that column has an unusual heading."),
     ],
     [button("Cancel", () => dialog.close()), el("button", { class: "primary" }, "Check rows")],
     async (values) => {
       const csv = await readSheet(/** @type {File} */ (values.get("file")));
-      const preview = await call("POST", "/invitations/preview", { csv });
+      const request = { csv, columns: { login: optional(values, "login") }, active: [], groups: [] };
+      const preview = await check(request);
       const groups = await allGroups();
       if (!dialog.open) return;
 
       dialog.close();
-      showPreview(preview, groups);
+      showPreview(request, preview, groups);
     },
   );
   const dialog = showDialog("Invite from a spreadsheet", body);
 }
 
-/** @param {Preview} preview @param {GroupName[]} groups */
-function showPreview({ rows, warnings, derived_from }, groups) {
-  const open = rows.filter(({ state }) => state === "invited").length;
+/**
+ * @param {SheetRequest} request
+ * @returns {Promise<Preview>}
+ */
+async function check(request) {
+  /** @type {Preview} */
+  const preview = await call("POST", "/invitations/preview", request);
+  for (const person of preview.rows.filter(({ state, problem }) => state === "exists" && problem)) person.state = "taken";
+  return preview;
+}
+
+/** @param {SheetRequest} request @param {Preview} preview @param {GroupName[]} groups */
+function showPreview(request, preview, groups) {
+  const body = el("div", { class: "stack" });
   const progress = el("small", {}, "Wrong rows are left out. You can correct the file, and use it again.");
 
-  ask({
-    title: `Check ${plural(rows.length, "row")}`,
-    fields: [
+  /** The answer to the newest choices. The links must not follow an older one. */
+  let checked = Promise.resolve(preview);
+
+  /** @param {Preview} shown @param {string} [problem] */
+  function show(shown, problem) {
+    const { rows, warnings, derived_from } = shown;
+    const open = rows.filter(({ state }) => state === "invited").length;
+    const isUnfolded = Boolean(body.querySelector("details[open]"));
+    const focused = body.querySelector(":focus")?.closest("label")?.firstChild?.textContent;
+
+    fill(
+      body,
+      problem && banner(problem, "bad"),
       derived_from && banner(`The login names come from the column “${derived_from}”. They cannot be changed later.`, "warn"),
       warnings.map((warning) => banner(sentence(warning), "warn")),
+      sheetChoices(request, shown, groups, () => checkAgain(shown)),
       rowTable(rows, groups),
       open > 0 && checkbox(`Also replace ${plural(open, "open invitation")}. Links that you have sent stop working.`, "renew"),
-      progress,
-    ],
+    );
+
+    body.querySelector("details")?.toggleAttribute("open", isUnfolded);
+    if (focused) [...body.querySelectorAll("label")].find((label) => label.firstChild?.textContent === focused)?.focus();
+  }
+
+  /** @param {Preview} shown */
+  function checkAgain(shown) {
+    const answer = check(request);
+    checked = answer;
+    answer.then(
+      (next) => checked === answer && show(next),
+      (error) => checked === answer && show(shown, messageOf(error)),
+    );
+  }
+
+  show(preview);
+  ask({
+    title: `Check ${plural(preview.rows.length, "row")}`,
+    fields: [body, progress],
     verb: "Make links",
     async submit(values) {
+      const { rows } = await checked;
       const invitees = rows.filter(({ state }) => state === "new" || (state === "invited" && values.has("renew")));
       if (!invitees.length) throw new Error("No row needs a link.");
 
@@ -172,10 +218,9 @@ function rowTable(rows, groups) {
 
 /** @param {Person} person @param {GroupName[]} known */
 function personCells({ line, state, problem, account, full_name, mail, groups }, known) {
-  const names = groups.map((id) => known.find((group) => group.id === id)?.name ?? `group ${id}`);
   const { label, tone } = STATES[state];
   const status = [badge(label, tone), problem && [" ", small(prose(sentence(problem)))]];
-  return [`Line ${line}`, account && localPart(account), full_name, mail, names.join(", "), status];
+  return [`Line ${line}`, account && localPart(account), full_name, mail, groupNames(groups, known), status];
 }
 
 /** @param {Person[]} rows */

@@ -1,15 +1,18 @@
 // The page "Trash": what waits for erasure, and can still be undone.
 
-import { call, get, getPage, isTransient, path } from "../api.js";
+import { PAGE_ITEMS_MAX, call, get, getPage, isTransient, path } from "../api.js";
 import { may } from "../session.js";
 import { ask } from "../ui/dialog.js";
 import { el } from "../ui/dom.js";
 import { checkbox, field, searchBox, select } from "../ui/fields.js";
 import { bytes, duration, plural, sentence } from "../ui/format.js";
-import { loader, pagedList } from "../ui/loader.js";
+import { firstFilledPage, loader, pagedList } from "../ui/loader.js";
 import { notify } from "../ui/notice.js";
+import { showQuantity } from "../ui/quantity.js";
 import { banner, button, card, empty, heading, row, small } from "../ui/widgets.js";
+import { inConsoleWords } from "../ui/wording.js";
 
+/** @import { Measure } from "../ui/quantity.js" */
 /**
  * @typedef {object} TrashItem
  * @property {string} id
@@ -30,14 +33,16 @@ const KINDS = {
   limit: { label: "Setting", returns: "", hasSize: true },
 };
 
+/** @type {Record<string, string>} What the settings of the card "Retention" keep. */
+const RETAINED = { archive_days: "Messages", files_days: "Uploaded files" };
+
 const OFFERED_HOURS = "72";
 
 const HOUR_SECONDS = 3600;
 
 export function trashPage() {
-  // A search measures nothing.
-  const search = searchBox("A whole name", () => list.restart());
-  const name = () => search.value.trim();
+  const search = searchBox("A part of a name", () => list.restart());
+  const name = () => search.value.trim().toLowerCase();
 
   const temporary = checkbox("Show temporary rooms", "temporary");
   const showsTemporary = () => temporary.querySelector("input")?.checked ?? false;
@@ -48,14 +53,24 @@ export function trashPage() {
   kind.addEventListener("change", () => list.restart());
   const filters = el("div", { class: "padded filters" }, row(field("Kind", kind), temporary));
 
+  /** @param {string | undefined} after @param {number} limit */
+  async function fetchItems(after, limit) {
+    const filter = { kind: kind.value, temporary: String(showsTemporary()) };
+    /** @type {{ items: TrashItem[], next?: string | null }} */
+    const { items, next } = await getPage("/trash", "items", { ...filter, after, limit: name() ? PAGE_ITEMS_MAX : limit });
+
+    const matches = items.filter((item) => item.name.toLowerCase().includes(name()));
+    return { items: await Promise.all(matches.map(withUnits)), next };
+  }
+
   const list = pagedList({
     columns: ["Item", "Kind", "Size", "Time left", "Actions"],
-    fetch: (paging) => getPage("/trash", "items", { ...paging, name: name(), kind: kind.value, temporary: String(showsTemporary()) }),
+    fetch: ({ after, limit }) => firstFilledPage((cursor) => fetchItems(cursor, limit), after),
     /** @param {TrashItem} item */
-    cells: (item) => cells(item, name() || !KINDS[item.kind].hasSize ? "" : sizeOf(item)),
+    cells: (item) => cells(item, KINDS[item.kind].hasSize ? sizeOf(item) : ""),
     whenEmpty: () =>
       name() || kind.value
-        ? empty(`The trash has no item of this ${name() ? "name" : "kind"}`)
+        ? empty("No item matches", showsTemporary() ? "" : "Temporary rooms are not shown.")
         : empty("The trash is empty", "The text of retracted messages never gets here."),
   });
 
@@ -68,11 +83,26 @@ export function trashPage() {
 
 /** For how many hours a mistake can be undone. Undefined if this login cannot read the settings. */
 export async function undoHours() {
+  const setting = await settingOf("undo_hours");
+  return setting && Number(setting.value);
+}
+
+/** @param {string} name */
+async function settingOf(name) {
   if (!may("settings")) return undefined;
 
-  /** @type {{ settings: { key: string, value: string }[] }} */
+  /** @type {{ settings: (Measure & { key: string, value: string })[] }} */
   const { settings } = await get("/settings");
-  return Number(settings.find(({ key }) => key === "undo_hours")?.value ?? 0);
+  return settings.find(({ key }) => key === name);
+}
+
+/**
+ * Gives the values in the cause of a lowered limit the units of the page Settings.
+ * @param {TrashItem} item
+ */
+async function withUnits(item) {
+  const setting = item.kind === "limit" && (await settingOf(item.name));
+  return setting ? { ...item, cause: item.cause.replace(/\d+/g, (value) => showQuantity(value, setting)) } : item;
 }
 
 /**
@@ -124,7 +154,7 @@ function cells(item, size) {
   const subject = item.name;
   const id = item.kind === "limit" ? "" : ` Id ${item.id}.`;
   return [
-    [el("bdi", {}, item.name), small(sentence(item.cause) + id)],
+    [el("bdi", {}, item.name), small(sentence(inConsoleWords(item.cause)) + id)],
     KINDS[item.kind].label,
     size,
     timeLeft(item.seconds_left),
@@ -141,9 +171,20 @@ export function undo({ id, kind, name, cause }) {
     async submit() {
       /** @type {{ note: string }} */
       const { note } = await call("POST", path`/trash/${id}/undo`);
-      notify(`${note.replaceAll("`", "")}.`);
+
+      // The note names the setting that has changed, which may be one that this one follows.
+      const setting = kind === "limit" && (await settingOf(note.split("`")[1]));
+      notify(setting ? limitInWords(setting) : sentence(inConsoleWords(note).replaceAll("`", "")));
     },
   });
+}
+
+/** @param {Measure & { key: string, value: string }} setting */
+function limitInWords(setting) {
+  const value = showQuantity(setting.value, setting);
+  const things = RETAINED[setting.key];
+  if (!things) return `${setting.key} is now: ${value}.`;
+  return `${things} are kept ${setting.value === "0" ? value : `for ${value}`} again.`;
 }
 
 /** @param {TrashItem} item */

@@ -35,7 +35,8 @@ export function ask({ title, text, fields, verb, danger, submit, done }) {
     try {
       await submit(values);
     } catch (error) {
-      throw isTransient(error) ? new Error(`${messageOf(error)} ${OUTCOME_UNKNOWN}`) : error;
+      const isUnknown = isTransient(error) && !messageOf(error).includes("nothing was changed");
+      throw isUnknown ? new Error(`${messageOf(error)} ${OUTCOME_UNKNOWN}`) : error;
     } finally {
       if (!dialog.open) reloadAll();
     }

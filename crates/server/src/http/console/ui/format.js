@@ -3,6 +3,8 @@
 import { session } from "../session.js";
 import { el } from "./dom.js";
 
+export { dateTime } from "./wording.js";
+
 const TIME_UNITS = [
   { name: "day", seconds: 86_400 },
   { name: "hour", seconds: 3600 },
@@ -30,12 +32,6 @@ export function duration(seconds) {
 export function bytes(count) {
   const power = Math.min(Math.floor(Math.log10(count || 1) / 3), BYTE_UNITS.length - 1);
   return `${number(count / 1000 ** power)} ${BYTE_UNITS[power]}`;
-}
-
-/** @param {number | string} time Unix seconds, or RFC 3339. */
-export function dateTime(time) {
-  const date = new Date(typeof time === "number" ? time * 1000 : time);
-  return date.toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" });
 }
 
 /**

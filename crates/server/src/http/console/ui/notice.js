@@ -3,14 +3,17 @@
 import { byId, el, fill } from "./dom.js";
 import { button } from "./widgets.js";
 
-/** Long enough to read one sentence. */
-const SUCCESS_MS = 6000;
+/** Long enough to notice a short text. */
+const SUCCESS_MS_MIN = 6000;
+
+/** A slow reader's pace, so that a long text stays longer. */
+const CHARACTER_MS = 100;
 
 /** @param {string} text */
 export function notify(text) {
   const notice = el("div", { class: "banner good" }, text);
   fill(byId("notice"), notice);
-  setTimeout(() => notice.remove(), SUCCESS_MS);
+  setTimeout(() => notice.remove(), Math.max(SUCCESS_MS_MIN, text.length * CHARACTER_MS));
 }
 
 /**
