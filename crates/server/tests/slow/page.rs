@@ -63,6 +63,7 @@ fn fail_over(page: &mut Chromium, dev: &Dev) {
 
     press(page, home, "Restart");
     page.until(&format!("text('#node-{home} .clients')"));
+    page.until(&format!("text('#status').startsWith('Node {home} runs again')"));
     assert_eq!(page.eval("received.filter((frame) => frame.startsWith('<enabled')).length"), 3, "nobody logged in again");
 }
 

@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use crate::dev::supervisor::{NodeView, State};
 use crate::dev::{ROOM, probe};
 
-/// How long an HTTP request waits for the lookup of the home. After that, the response says that the room has no home.
+/// How long an HTTP request waits for the lookup of the home. After that, it takes the last result, if that node is up.
 const WAIT_MAX: Duration = Duration::from_millis(500);
 
 /// The timeout for asking a node where the home is. The node's own timeout is shorter, so only a frozen node hits this one.
@@ -26,23 +26,27 @@ const LOOKUP_INTERVAL: Duration = Duration::from_millis(50);
 pub(super) struct Home {
     wanted: Arc<Notify>,
     found: watch::Receiver<Option<usize>>,
+    views: watch::Receiver<Vec<NodeView>>,
 }
 
 impl Home {
     /// Spawns the task that looks up the home of the room that the web page shows.
     pub(super) fn watch(views: watch::Receiver<Vec<NodeView>>, shutdown: CancellationToken) -> Home {
         let (wanted, (results, found)) = (Arc::new(Notify::new()), watch::channel(None));
-        tasks::spawn(shutdown.run_until_cancelled_owned(look_up(views, wanted.clone(), results)));
-        Home { wanted, found }
+        tasks::spawn(shutdown.run_until_cancelled_owned(look_up(views.clone(), wanted.clone(), results)));
+        Home { wanted, found, views }
     }
 
-    /// Looks up which node is the room's home. Returns the node's number, or `None` if the lookup fails or times out.
+    /// Looks up which node is the room's home. Returns the node's number, or `None` if the lookup fails.
     pub(super) async fn latest(&self) -> Option<usize> {
         let mut found = self.found.clone();
         found.mark_unchanged();
         self.wanted.notify_one();
-        timeout(WAIT_MAX, found.changed()).await.ok()?.ok()?;
-        *found.borrow()
+        let is_slow = timeout(WAIT_MAX, found.changed()).await.is_err();
+
+        let home = (*found.borrow())?;
+        let is_up = self.views.borrow().get(home - 1).is_some_and(|view| view.state == State::Up);
+        (!is_slow || is_up).then_some(home)
     }
 }
 
