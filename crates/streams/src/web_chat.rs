@@ -34,6 +34,7 @@ macro_rules! embed {
 
 const PLUGIN: &[Script] = embed![
     "conclave.js",
+    "conclave/archive.js",
     "conclave/common.js",
     "conclave/history.js",
     "conclave/lists.js",
@@ -45,7 +46,11 @@ const PLUGIN: &[Script] = embed![
     "conclave/references.js",
     "conclave/resumption.js",
     "conclave/rooms.js",
+    "conclave/scrolling.js",
+    "conclave/search.js",
     "conclave/sending.js",
+    "conclave/typing.js",
+    "conclave/uploads.js",
 ];
 
 pub struct WebChat {

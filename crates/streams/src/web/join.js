@@ -212,13 +212,26 @@ async function register() {
     isSent = true;
     const details = await stream.ask(xml("query", NS.register, {}, ...fields));
 
-    byId("address").textContent = details.getAttribute("account");
+    const account = details.getAttribute("account") ?? "";
+    byId("address").textContent = account;
+    passLoginToChat(account, passwordField.value);
     show("done");
   } catch (error) {
     explain(error, isSent);
   } finally {
     stream.close();
   }
+}
+
+/**
+ * Makes the link to the web chat log this person in. That page takes the password out of the tab's storage as it loads.
+ * @param {string} jid
+ * @param {string} password
+ */
+function passLoginToChat(jid, password) {
+  // In a new tab, the link would otherwise open the account of whoever has last used this browser.
+  localStorage.removeItem("conversejs-session-jid");
+  byId("enter").onclick = () => sessionStorage.setItem("conclave-invitee", JSON.stringify({ jid, password }));
 }
 
 /**

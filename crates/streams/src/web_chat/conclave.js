@@ -11,12 +11,33 @@ import * as reading from "./conclave/reading.js";
 import * as references from "./conclave/references.js";
 import * as resumption from "./conclave/resumption.js";
 import * as rooms from "./conclave/rooms.js";
+import * as scrolling from "./conclave/scrolling.js";
+import * as search from "./conclave/search.js";
 import * as sending from "./conclave/sending.js";
+import * as typing from "./conclave/typing.js";
+import * as uploads from "./conclave/uploads.js";
 
 /** After this silence Converse pings the node. Only so does it notice a machine that has lost power. */
 const PING_SECONDS = 20;
 
-const SUBJECTS = [resumption, sending, history, references, omemo, rooms, nicks, lists, login, logout, reading];
+/** A later patch of a method runs first. So `sending` marks a line before `typing` holds it back. */
+const SUBJECTS = [
+  resumption,
+  typing,
+  sending,
+  uploads,
+  history,
+  scrolling,
+  references,
+  search,
+  omemo,
+  rooms,
+  nicks,
+  lists,
+  login,
+  logout,
+  reading,
+];
 
 converse.plugins.add("conclave", {
   /** @this {{ _converse: Client }} */
@@ -41,12 +62,13 @@ converse.initialize({
 
   locked_domain: domain,
   allow_registration: false,
+  ...login.takeInviteesLogin(),
 
   muc_domain: roomsDomain,
   muc_nickname_from_jid: true,
   muc_respect_autojoin: true,
 
-  // These would contact third parties.
-  muc_search_service: "",
+  // The defaults would contact third parties. Without a search service, the form for a new room has no field for its name.
+  muc_search_service: roomsDomain,
   embed_3rd_party_media_players: false,
 });

@@ -1,4 +1,4 @@
-// The parts of Converse.js 14 that conclave.js uses. Only the type checker reads this file.
+// The parts of Converse.js 14 that the plugin uses. Only the type checker reads this file.
 
 declare const converse: {
   initialize(settings: object): Promise<void>;
@@ -6,8 +6,9 @@ declare const converse: {
   env: {
     Strophe: Record<"getBareJidFromJid" | "getResourceFromJid", (jid?: string | null) => string | null>;
     $iq(attributes: object): Builder;
+    u: { getUniqueId(): string };
   };
-  ROOMSTATUS: Record<"ENTERED" | "DISCONNECTED", number>;
+  ROOMSTATUS: Record<"ENTERED" | "CONNECTING" | "DISCONNECTED", number>;
 };
 
 /** The part of Converse that only a plugin gets. */
@@ -19,22 +20,37 @@ interface Client {
   storage: { persistent?: Store };
   state: {
     chatboxes: Collection<Chat>;
-    roster: Collection<Model<{ jid: string; nickname?: string; subscription?: string; requesting?: boolean }>>;
+    roster: Collection<Contact>;
+    presences: Collection<Model>;
+    profile: Profile;
     bookmarks?: Collection<Model<Bookmark>> & { fetchBookmarksFromServer(): void };
     /** The SCRAM keys that a trusted device stores. */
     login_info?: Model;
   };
-  exports: Record<"ChatBox" | "MUC" | "MUCOccupant", { prototype: Chat }> & {
+  exports: Record<"ChatBox" | "MUCOccupant", { prototype: Chat }> & {
+    MUC: { prototype: Room };
     MUCOccupants: { prototype: Occupants };
+    Message: { prototype: Message };
+    MUCMessage: { prototype: Message };
+    MAMPlaceholderMessage: { prototype: Placeholder; new (attributes: object): Placeholder };
+    Profile: { prototype: Profile };
     getDefaultMUCNickname(): string;
+    handleMAMResult(chat: Chat, result: { messages: Element[] }, query: object): Promise<void>;
     handleMessageStanza(stanza: Element): Promise<void>;
   };
+}
+
+interface Contact extends Model<{ jid: string; nickname?: string; subscription?: string; requesting?: boolean }> {
+  getDisplayName(): string;
+}
+
+interface Profile extends Model {
+  getDisplayName(options?: object): string;
 }
 
 interface Store {
   keys(): Promise<string[]>;
   getItem(key: string): Promise<unknown>;
-  getItems(keys: string[]): Promise<Record<string, unknown>>;
   setItem(key: string, value: unknown): Promise<unknown>;
   removeItem(key: string): Promise<void>;
 }
@@ -53,8 +69,10 @@ interface Api {
   listen: Record<"on" | "once", <T extends unknown[]>(event: string, listener: (...values: T) => unknown) => void>;
   bookmarks: { set(changes: Bookmark, ...options: unknown[]): Promise<void> };
   connection: { get(): Connection; authenticated(): boolean };
-  disco: { own: { features: { add(feature: string): void } } };
-  rooms: { open(room: string, attributes: object, show: boolean): Promise<unknown> };
+  chats: Record<"get" | "open", (jid: string, attributes: object, force: boolean) => Promise<Chat>>;
+  disco: { own: { features: { add(feature: string): void } }; supports(feature: string, jid: string): Promise<boolean> };
+  elements: { registry: { [Name in keyof Views]: { prototype: Views[Name] } } };
+  rooms: { open(room: string, attributes: object, show: boolean): Promise<Chat> };
   settings: { set(settings: object): void };
   sendIQ(iq: Element | { tree(): Element }, ...options: unknown[]): Promise<Element>;
   waitUntil(event: string): Promise<void>;
@@ -63,6 +81,7 @@ interface Api {
 interface Connection {
   /** The handler stays while it returns true or a promise, and until the socket closes. */
   addHandler(run: (stanza: Element) => boolean | Promise<void>, namespace: string | null, name: string, type?: string): Handler;
+  deleteHandler(handler: Handler): void;
   handlers: Handler[];
   /** The handlers that were added since the last stanza. */
   addHandlers: Handler[];
@@ -87,15 +106,23 @@ interface Handler {
 
 interface Model<Attributes = Record<string, unknown>> {
   /** Absent once the model is destroyed. */
-  collection?: object;
+  collection?: { models: Model[]; chatbox?: Chat; chatroom?: Chat };
   get<Key extends keyof Attributes>(key: Key): Attributes[Key];
   previous<Key extends keyof Attributes>(key: Key): Attributes[Key];
   save(changes: Partial<Attributes>): void;
+  /** Changes attributes without storing them. */
+  set(changes: Partial<Attributes>): void;
+  toJSON(): unknown;
   on(event: string, listener: (model: this) => void): void;
+  once(event: string, listener: (model: this) => void): void;
+  trigger(event: string): void;
   destroy(): void;
 }
 
 interface Collection<Item> extends Pick<Item[], "filter" | "forEach"> {
+  models: Item[];
+  add(item: Item): void;
+  remove(item: Item): void;
   get(id: string | null): Item | undefined;
   where(attributes: object): Item[];
   on(event: string, listener: (item: Item) => void): void;
@@ -111,8 +138,18 @@ type Session = Model<{
 /** A direct chat, a room or an occupant. Only a room has the optional members. */
 interface Chat extends Model {
   messages: Collection<Message> & { fetched: Promise<void> };
+  /** Settles when all received messages are in `messages`. */
+  msg_chain?: Promise<void>;
+  /** What the view remembers. Only `scrolled` is Converse's own. */
+  ui: Model<{ scrolled: boolean; is_reading_down: boolean; window?: Span; target?: Message }>;
+  canPostMessages(): boolean;
   createMessageStanza(message: Message): Promise<unknown>;
-  getUpdatedMessageAttributes(message: Message, copy: object): Promise<{ body?: string }>;
+  getUpdatedMessageAttributes(message: Message, copy: StoredMessage): Promise<StoredMessage>;
+  incrementUnreadMsgsCounter(message: Message): void;
+  onMessage(attributes: StoredMessage | Error): Promise<void>;
+  retractOwnMessage(message: Message): void;
+  sendMessage(attributes: object): Promise<Message | undefined>;
+  setChatState(state: string, options?: object): Chat;
   handleErrorMessageStanza(stanza: Element): Promise<void>;
   /** Whether a query to the archive may start or end at this message. */
   isChatMessage(message: Message): boolean;
@@ -123,11 +160,16 @@ interface Chat extends Model {
   occupants?: Occupants;
   session?: Model<{ connection_status: number }>;
   clearOccupantsCache?(): void;
-  join?(nick: string): void;
   onNicknameClash?(presence: Element): void;
   registerHandlers?(): void;
   rejoin?(): void;
   setNickname?(nick: string): void;
+}
+
+interface Room extends Chat {
+  join(nick?: string, password?: string): Promise<void>;
+  onErrorPresence(presence: Element): void;
+  setDisconnectionState(...details: unknown[]): void;
 }
 
 interface Occupants extends Collection<Chat> {
@@ -136,17 +178,52 @@ interface Occupants extends Collection<Chat> {
 }
 
 interface Message extends Model {
+  collection?: { models: Message[]; chatbox: Chat };
+  /** What the user is uploading. */
+  file?: File;
+  isFollowup(): boolean;
   isRetracted(): boolean;
+  mayBeRetracted(): boolean;
+  sendSlotRequestStanza(): Promise<Element>;
+}
+
+/** Stands in a chat for messages that only the archive has. */
+interface Placeholder extends Message {
+  defaults(): object;
+  fetchMissingMessages(): Promise<void>;
+}
+
+/** The custom elements, by their names. */
+interface Views {
+  "converse-add-muc-modal": { normalizeNode(name: string): string };
+  "converse-change-password-form": { alert_message: string; onSubmit(event: Event): Promise<void> };
+  "converse-controlbox": View<Model | undefined>;
+  "converse-login-form": View;
+  "converse-message-form": View<Chat> & { onFormSubmitted(event?: Event): Promise<void> };
+  "converse-message-history": MessageHistory;
+  "converse-muc": View<Chat | undefined>;
+  "converse-muc-bottom-panel": View<Chat | undefined>;
+  "converse-reply-context": View<Message> & { model_with_messages: Chat; getRepliedMessage(): Message | undefined };
+}
+
+/** An element of Lit. */
+interface View<Shown = unknown> extends HTMLElement {
+  model: Shown;
+  /** Listens until the element leaves the page. */
+  listenTo(source: object, events: string, listener: () => unknown): void;
+  requestUpdate(): void;
+  shouldUpdate(): boolean;
+  render(): unknown;
+  firstUpdated(): void;
+  updated(): void;
 }
 
 /** The element that shows the messages of a chat. */
-interface MessageHistory extends HTMLElement {
-  model: Chat;
-  /** Those of the chat's messages that are in the window. */
-  messages: Message[];
-  render(): unknown;
+interface MessageHistory extends View<Chat> {
   renderMessage(message: Message): unknown;
 }
+
+type MessageRow = View<Message>;
 
 /** Builds a stanza. `c` adds a child and enters it, and `t` adds text. */
 interface Builder {

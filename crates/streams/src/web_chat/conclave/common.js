@@ -29,3 +29,31 @@ export function isDangling(message) {
 export function sleep(seconds) {
   return new Promise((resolve) => setTimeout(resolve, seconds * 1000));
 }
+
+/**
+ * Why a request has failed, as a sentence.
+ * @param {unknown} error The server's answer, if there is one.
+ */
+export function reasonOf(error) {
+  if (!(error instanceof Element)) return "The server has not answered.";
+
+  const text = error.querySelector("error > text")?.textContent ?? error.querySelector("error > *")?.localName ?? "refused";
+  return `${text.charAt(0).toUpperCase()}${text.slice(1).replace(/\.?$/, ".")}`;
+}
+
+/**
+ * The attribute in which a chat's messages have their ids in its archive.
+ * @param {Client} client
+ * @param {Chat} chat
+ */
+export function archiveKey(client, chat) {
+  return `stanza_id ${archiveOf(client, chat)}`;
+}
+
+/**
+ * @param {Client} client
+ * @param {Chat} chat
+ */
+export function archiveOf({ api }, chat) {
+  return chat.occupants ? String(chat.get("jid")) : api.connection.get().authzid;
+}

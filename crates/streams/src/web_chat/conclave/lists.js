@@ -1,6 +1,6 @@
 // Keeps the lists of contacts, bookmarks and members true.
 
-export const PATCHES = [refreshLists, dropRemovedContacts, listMembersOnce, nameAbsentMembers];
+export const PATCHES = [refreshLists, dropRemovedContacts, listMembersOnce, nameAbsentMembers, nameTheUser, forgetOldPresences];
 
 /**
  * Converse trusts its cached contacts and bookmarks after a reconnection or a reload, although it has missed their changes.
@@ -60,4 +60,35 @@ function nameAbsentMembers({ exports, state }) {
     const jid = String(this.get("jid") ?? "");
     return String(this.get("nick") || state.roster?.get(jid)?.get("nickname") || jid);
   };
+}
+
+/**
+ * Converse looks for the user's name in the vCard, and else shows the address. A group puts the name into its bookmarks.
+ * @param {Client} client
+ */
+function nameTheUser({ api, exports, state }) {
+  const { prototype } = exports.Profile;
+  const { getDisplayName } = prototype;
+
+  prototype.getDisplayName = function (options) {
+    const jid = String(this.get("jid"));
+    const name = state.bookmarks?.models.find((bookmark) => bookmark.get("nick"))?.get("nick") ?? jid.split("@")[0];
+    return getDisplayName.call(this, options).replace(jid, () => name);
+  };
+
+  api.listen.on("bookmarksInitialized", () => {
+    const announce = () => state.profile.trigger("vcard:change");
+    state.bookmarks?.on("add change:nick", announce);
+    announce();
+  });
+}
+
+/**
+ * A page that loads takes the presences of the tab's last session. A new session hears nothing of those who have left since.
+ * @param {Client} client
+ */
+function forgetOldPresences({ api, state }) {
+  api.listen.on("presencesInitialized", () => {
+    if (!api.connection.get().hasResumed()) state.presences.forEach((it) => it.save({ presence: "offline", show: undefined }));
+  });
 }

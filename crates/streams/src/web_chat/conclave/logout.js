@@ -1,11 +1,11 @@
 // Takes the login, and the messages that an archive can give back, out of the browser when a session ends.
 
+import { ARCHIVES } from "./archive.js";
+
 /** Begins the key under which Converse lists the stored messages of a chat or a room. */
 const MESSAGE_LIST = "converse.messages-";
 
-const ARCHIVES = "urn:xmpp:mam:2";
-
-export const PATCHES = [forgetLoginWithSession, forgetArchivedMessages, keepEnterKey];
+export const PATCHES = [forgetLoginWithSession, forgetArchivedMessages];
 
 /**
  * Converse keeps the password and its stored keys when it stops reconnecting, whatever the cause. A reload would log in with them.
@@ -27,6 +27,7 @@ function forgetLoginWithSession({ api, state }) {
 }
 
 /**
+ * Converse would keep them all, and its own `clear_cache_on_logout` would turn OMEMO off.
  * Encrypted messages stay, because they decrypt only once. So do those that no archive has.
  * @param {Client} client
  */
@@ -57,17 +58,23 @@ function forgetArchivedMessages({ api, storage }) {
   }
 
   api.listen.on("connected", readPreferences);
-  api.listen.on("disconnected", forget);
+  reloadAfterSession(api, forget);
 }
 
 /**
- * A confirmation takes the Enter key of the whole window, and never gives it back. The form after a logout would ignore the key.
- * The dialog has a listener of its own.
+ * Converse keeps the views and handlers of a session that has ended, and they break the next one.
+ * It would also blame the user for stored keys that have expired. Only a login that was typed and refused keeps its page.
+ * @param {Api} api
+ * @param {() => Promise<void>} cleanUp
  */
-function keepEnterKey() {
-  document.addEventListener("show.bs.modal", ({ target }) => {
-    const dialog = /** @type {HTMLElement & { onKeyDown: EventListener }} */ (target);
-    if (dialog.matches("converse-confirm-modal")) window.removeEventListener("keydown", dialog.onKeyDown);
+function reloadAfterSession(api, cleanUp) {
+  let isTyped = false;
+
+  document.addEventListener("submit", ({ target }) => (isTyped ||= target instanceof Element && target.id === "converse-login"));
+  api.listen.on("connected", () => (isTyped = false));
+  api.listen.on("disconnected", async () => {
+    await cleanUp();
+    if (!isTyped) location.reload();
   });
 }
 
@@ -82,7 +89,9 @@ async function thinOut(store, list, isDeleted) {
   const keys = await store.getItem(list);
   if (!Array.isArray(keys)) return;
 
-  const messages = /** @type {Record<string, StoredMessage | null>} */ (await store.getItems(keys));
+  // The store's own `getItems` returns an array without keys.
+  const entries = await Promise.all(keys.map(async (key) => [key, await store.getItem(key)]));
+  const messages = /** @type {Record<string, StoredMessage | null>} */ (Object.fromEntries(entries));
   const kept = keys.filter((key) => messages[key] && !isDeleted(messages[key]));
   if (kept.length === keys.length) return;
 

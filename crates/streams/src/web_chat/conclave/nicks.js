@@ -47,6 +47,6 @@ function fallBackToLoginName({ exports }) {
     const usual = exports.getDefaultMUCNickname();
 
     if (taken === usual || /-\d+$/.test(taken)) onNicknameClash?.call(this, presence);
-    else this.join?.(usual);
+    else this.join(usual);
   };
 }

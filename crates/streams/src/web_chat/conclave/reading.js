@@ -1,6 +1,6 @@
 // What the user has read, and what is unread.
 
-import { isDangling } from "./common.js";
+import { archiveKey, archiveOf, isDangling } from "./common.js";
 
 /** How often the open chat is marked as read. Each mark is a write in the cluster. */
 const MARK_EVERY_MS = 2000;
@@ -16,23 +16,32 @@ const MARKER_OPTIONS = {
   "pubsub#access_model": "whitelist",
 };
 
-export const PATCHES = [markWhatIsRead];
+const CONVERSATIONS = "urn:conclave:unread:1";
+
+/** A login ends with one query to each archive. The counts are asked for once these have paused for so long. */
+const COUNT_AFTER_MS = 1000;
+
+/** The pause before the next request, if the server could not count. It allows an account one list every 2 s. */
+const RECOUNT_AFTER_MS = 10_000;
+
+export const PATCHES = [markWhatIsRead, countEveryLine, takeCountsFromServer];
 
 /**
  * Converse lacks XEP-0490. The server's unread counts and the user's other devices would never learn what was read here.
  * @param {Client} client
  */
-function markWhatIsRead({ api, state }) {
+function markWhatIsRead(client) {
+  const { api, state } = client;
+
   /** @param {Chat} chat */
   async function mark(chat) {
-    const by = chat.occupants ? String(chat.get("jid")) : api.connection.get().authzid;
-    const lines = chat.messages.filter((message) => message.get(`stanza_id ${by}`) && !isDangling(message));
-    const id = lines.at(-1)?.get(`stanza_id ${by}`);
+    const key = archiveKey(client, chat);
+    const id = chat.messages.models.findLast((message) => message.get(key) && !isDangling(message))?.get(key);
     if (!id || id === chat.get("read_up_to")) return;
 
     chat.save({ read_up_to: id });
     try {
-      await api.sendIQ(readMarker(String(chat.get("jid")), by, String(id)));
+      await api.sendIQ(readMarker(String(chat.get("jid")), archiveOf(client, chat), String(id)));
     } catch (error) {
       const isLasting = error instanceof Element && !error.querySelector("error[type=wait]");
       if (!isLasting) chat.save({ read_up_to: null });
@@ -42,6 +51,13 @@ function markWhatIsRead({ api, state }) {
   setInterval(() => {
     if (api.connection.authenticated()) state.chatboxes.filter((chat) => chat.messages && chat.isHidden?.() === false).forEach(mark);
   }, MARK_EVERY_MS);
+
+  api.listen.once("chatBoxesFetched", () => {
+    state.chatboxes.on("change:hidden", (chat) => {
+      const wasInSight = chat.get("hidden") && chat.messages && !chat.ui.get("scrolled") && !document.hidden;
+      if (wasInSight && api.connection.authenticated()) mark(chat);
+    });
+  });
 }
 
 /** @param {string} chat @param {string} by @param {string} id */
@@ -53,4 +69,88 @@ function readMarker(chat, by, id) {
   iq.c("publish-options").c("x", { xmlns: "jabber:x:data", type: "submit" });
   for (const [name, value] of Object.entries(MARKER_OPTIONS)) iq.c("field", { var: name }).c("value").t(value).up().up();
   return iq;
+}
+
+/**
+ * Converse's badge of a room counts only mentions.
+ * @param {Client} client
+ */
+function countEveryLine({ exports }) {
+  for (const { prototype } of [exports.ChatBox, exports.MUC]) {
+    const { incrementUnreadMsgsCounter } = prototype;
+
+    prototype.incrementUnreadMsgsCounter = function (message) {
+      if (message.get("edited")) return;
+
+      incrementUnreadMsgsCounter.call(this, message);
+      if (this.occupants) this.save({ num_unread: this.get("num_unread_general") });
+    };
+  }
+}
+
+/**
+ * Converse counts only what arrives while the page is open, and never learns what another device has read.
+ * @param {Client} client
+ */
+function takeCountsFromServer(client) {
+  const { api, state } = client;
+  let timer = 0;
+
+  /** @param {number} delay */
+  function countAfter(delay) {
+    clearTimeout(timer);
+    timer = setTimeout(count, delay);
+  }
+
+  async function count() {
+    if (!api.connection.authenticated()) return;
+
+    try {
+      const entries = [...(await listConversations(client, false)), ...(await listConversations(client, true))];
+      await Promise.all(entries.map((entry) => showCount(client, entry)));
+      if (entries.some((entry) => entry.getAttribute("error") === "unavailable")) countAfter(RECOUNT_AFTER_MS);
+    } catch (error) {
+      if (error instanceof Element && error.querySelector("error[type=wait]")) countAfter(RECOUNT_AFTER_MS);
+    }
+  }
+
+  /** @param {Element} event */
+  function onMarker(event) {
+    const chat = state.chatboxes.get(event.querySelector(`items[node="${READ_MARKERS}"] > item`)?.id ?? null);
+    if (chat?.get("num_unread")) countAfter(COUNT_AFTER_MS);
+    return true;
+  }
+
+  api.listen.on("addClientFeatures", () => api.disco.own.features.add(`${READ_MARKERS}+notify`));
+  api.listen.on("beforeResourceBinding", () => api.connection.get().addHandler(onMarker, null, "message", "headline"));
+  api.listen.on("presencesInitialized", () => countAfter(COUNT_AFTER_MS));
+  api.listen.on("MAMResult", (/** @type {{ query: { rsm?: Paging } }} */ { query }) => {
+    const isCatchUp = query.rsm?.before === "";
+    if (isCatchUp) countAfter(COUNT_AFTER_MS);
+  });
+}
+
+/**
+ * The first page, which has 250 rooms or the newest 250 direct chats.
+ * @param {Client} client
+ * @param {boolean} direct
+ */
+async function listConversations({ api }, direct) {
+  const reply = await api.sendIQ(converse.env.$iq({ type: "get" }).c("conversations", { xmlns: CONVERSATIONS, direct }));
+  return [...reply.querySelectorAll("conversations > *")];
+}
+
+/**
+ * @param {Client} client
+ * @param {Element} entry
+ */
+async function showCount({ api, state }, entry) {
+  if (!entry.hasAttribute("count")) return;
+
+  const jid = entry.getAttribute("jid") ?? "";
+  const count = Number(entry.getAttribute("count"));
+  const chat = entry.localName === "chat" && count ? await api.chats.get(jid, {}, true) : state.chatboxes.get(jid);
+
+  // The open chat is being read, or has the counts of what came in below its reader.
+  if (chat?.get("hidden")) chat.save({ num_unread: count, num_unread_general: count });
 }

@@ -7,7 +7,7 @@ const JOIN_PAUSES_SECONDS = [0, 1, 2, 4, 8, 16, 32];
 
 const BOOKMARKS = "urn:xmpp:bookmarks:1";
 
-export const PATCHES = [subscribeToBookmarks, joinBookmarkedRooms, keepEventHandlers, openLinkedRoom];
+export const PATCHES = [subscribeToBookmarks, joinBookmarkedRooms, keepEventHandlers, openLinkedRoom, keepLettersOfNewRooms];
 
 /**
  * Converse asks for the events of XEP-0048, but parses only those of XEP-0402. A group's new room would wait for the next login.
@@ -73,4 +73,15 @@ function openLinkedRoom({ api }) {
     await api.waitUntil("bookmarksInitialized");
     await api.rooms.open(room, {}, true);
   });
+}
+
+/**
+ * Converse makes a new room's address from the ASCII letters of its name. Other names would have none.
+ * @param {Client} client
+ */
+function keepLettersOfNewRooms({ api }) {
+  api.elements.registry["converse-add-muc-modal"].prototype.normalizeNode = (/** @type {string} */ name) => {
+    const words = name.toLowerCase().match(/[\p{L}\p{M}\p{N}_.]+/gu);
+    return words?.join("-") ?? converse.env.u.getUniqueId();
+  };
 }
