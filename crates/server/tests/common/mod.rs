@@ -19,6 +19,7 @@ pub mod sasl2;
 pub mod sites;
 pub mod small;
 pub mod tls;
+pub mod trial_page;
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};

@@ -4,10 +4,10 @@ use std::net::TcpStream;
 use std::os::unix::process::ExitStatusExt;
 use std::process::Stdio;
 
-use conclave_testkit::{Dev, STEP_LIMIT, is_gone, net, send_signal, within};
+use conclave_testkit::{STEP_LIMIT, is_gone, send_signal, within};
 use rustix::process::Signal;
-use serde_json::Value;
 
+use crate::common::trial_page::Page;
 use crate::common::{CONCLAVE, small};
 
 #[test]
@@ -120,37 +120,6 @@ fn a_node_that_is_restarted_from_a_terminal_is_tracked() {
     node.wait().unwrap();
     let (exit, said) = dev.wait();
     assert!(exit.code() == Some(1) && said.ends_with("conclave: node 1 has exited\n"), "{exit}: {said}");
-}
-
-struct Page {
-    address: String,
-    secret: String,
-}
-
-impl Page {
-    fn of(dev: &Dev) -> Page {
-        let url = dev.page_url();
-        let (address, secret) = url.strip_prefix("http://").unwrap().split_once("/#").unwrap();
-        Page { address: address.to_owned(), secret: secret.to_owned() }
-    }
-
-    fn send(&self, route: &str, host: &str, secret: Option<&str>) -> String {
-        let authorization = secret.map(|secret| format!("Authorization: Bearer {secret}\r\n")).unwrap_or_default();
-        net::request(&self.address, &format!("{route} HTTP/1.1\r\nHost: {host}\r\n{authorization}"), Some(STEP_LIMIT))
-    }
-
-    fn call(&self, route: &str) -> String {
-        self.send(route, &self.address, Some(&self.secret))
-    }
-
-    fn cluster(&self) -> Value {
-        serde_json::from_str(self.call("GET /cluster").split_once("\r\n\r\n").unwrap().1).unwrap()
-    }
-
-    /// Waits until the first node has this state, and returns the node.
-    fn await_state(&self, state: &str) -> Value {
-        within(STEP_LIMIT, state, || Some(self.cluster()["nodes"][0].take()).filter(|node| node["state"] == state))
-    }
 }
 
 fn status(response: &str) -> u16 {

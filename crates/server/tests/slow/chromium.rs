@@ -8,10 +8,14 @@ use std::process::{Child, Command, Stdio};
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use conclave_testkit::await_set_up;
 use rustix::process::{Pid, Signal, geteuid, kill_process_group};
 use serde_json::{Value, json};
 use tungstenite::{Message, WebSocket};
+
+use crate::screen::SIGHT;
 
 /// The timeout for the browser's start, for a command, and for a condition in the page.
 const LIMIT: Duration = Duration::from_secs(90);
@@ -95,6 +99,7 @@ impl Chromium {
         self.session = attached["sessionId"].as_str().map(str::to_owned);
         self.call("Page.enable", json!({}));
         self.call("Runtime.enable", json!({}));
+        self.call("Page.addScriptToEvaluateOnNewDocument", json!({ "source": SIGHT }));
     }
 
     /// Loads a page. `script` runs before the page's own.
@@ -131,24 +136,34 @@ impl Chromium {
         while self.eval(&format!("try {{ Boolean({condition}) }} catch {{ false }}")) != true {
             if start.elapsed() > LIMIT {
                 let text = self.eval("document.body.innerText");
-                panic!("timed out waiting for {condition}\nexceptions: {:?}\n{}", self.exceptions, text.as_str().unwrap());
+                let picture = self.save_picture();
+                panic!(
+                    "timed out waiting for {condition}\nexceptions: {:?}\npicture: {}\n{}",
+                    self.exceptions,
+                    picture.display(),
+                    text.as_str().unwrap()
+                );
             }
             std::thread::sleep(POLL_INTERVAL);
         }
     }
 
-    /// Focuses an element, types into it and presses Enter.
+    /// Saves the screen under the name of the running test.
+    pub fn save_picture(&mut self) -> PathBuf {
+        let name = std::thread::current().name().unwrap_or_default().replace("::", "-");
+        let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name).with_extension("png");
+
+        let picture = self.call("Page.captureScreenshot", json!({}));
+        std::fs::write(&path, STANDARD.decode(picture["data"].as_str().unwrap()).unwrap()).unwrap();
+        path
+    }
+
+    /// Focuses an element, as the key Tab would, types into it and presses Enter.
     #[track_caller]
     pub fn enter(&mut self, selector: &str, text: &str) {
         self.eval(&format!("document.querySelector({selector:?}).focus()"));
-        if !text.is_empty() {
-            self.call("Input.insertText", json!({ "text": text }));
-        }
-        self.call(
-            "Input.dispatchKeyEvent",
-            json!({ "type": "keyDown", "key": "Enter", "windowsVirtualKeyCode": 13, "text": "\r" }),
-        );
-        self.call("Input.dispatchKeyEvent", json!({ "type": "keyUp", "key": "Enter", "windowsVirtualKeyCode": 13 }));
+        self.type_text(text);
+        self.type_text("\n");
     }
 
     pub fn call(&mut self, method: &str, params: Value) -> Value {

@@ -58,7 +58,9 @@ fn a_person_creates_an_account_and_resets_its_password() {
 
     follow(browser, &replacement);
     expect_text(browser, "Choose a new password");
-    browser.enter("#password", "a new password");
+    browser.enter("#password", "iloveyou");
+    expect_text(browser, "among the commonest");
+    browser.fill("New password", "a new password\n");
     expect_text(browser, "Your password is set");
     session.until("the password was changed");
     log_in("a new password");

@@ -21,14 +21,41 @@ window.WebSocket = class extends WebSocket {
   }
 };
 
-window.perform = async (action, values) => {
+/** What the person does next, or the action's end. */
+let step = Promise.withResolvers();
+
+/** The test takes each step, and then calls this. */
+let goOn = () => {};
+
+window.begin = (action, values) => {
+  goOn = () => perform(action, values).then((result) => step.resolve({ result }), (error) => step.reject(error));
+};
+
+window.nextStep = () => {
+  step = Promise.withResolvers();
+  goOn();
+  return step.promise;
+};
+
+/** Has the test click an element, and then type. */
+function click(element, text) {
+  document.querySelector("[data-clicked]")?.removeAttribute("data-clicked");
+  element.dataset.clicked = "";
+
+  return new Promise((resolve) => {
+    goOn = resolve;
+    step.resolve({ click: true, text });
+  });
+}
+
+async function perform(action, values) {
   const result = await { ...inConsole, ...inModeration, ...inInvitation, ...inChat }[action](...values);
 
   const violations = blocked.filter((url) => !url.startsWith(LOGOS));
   if (violations.length) throw new Error(`the policy has blocked ${violations}`);
   if (one("#injected")) throw new Error("a user's text has become HTML");
   return result;
-};
+}
 
 const inConsole = {
   async logInToConsole(name) {
@@ -74,17 +101,15 @@ const inConsole = {
 
     await press("Change the retention of messages");
     await audit();
-    const lowered = submit("Save", { value: "90 days" });
+    await click(await find("dialog [name=value]"), "90 days\n");
     await find("dialog h2", "Lower archive_days to 90 days?");
     await press("Lower and delete");
-    await lowered;
     await find(".retention", "Messages are kept for 90 days.");
 
     await press("Edit files_days");
-    const saved = submit("Save", { value: "2 weeks" });
+    await click(await find("dialog [name=value]"), "2 weeks\n");
     await find("dialog h2", "Lower files_days to 14 days?");
     await press("Lower and delete");
-    await saved;
     await find(".retention", "Uploaded files are kept for 14 days.");
   },
 
@@ -104,7 +129,7 @@ const inConsole = {
     const row = await find("tr", text);
     await audit();
 
-    row.querySelector("[aria-label^=Retract]").click();
+    await click(row.querySelector("[aria-label^=Retract]"));
     await find("dialog blockquote", text);
     await submit("Retract");
     await gone("tr", text);
@@ -133,9 +158,7 @@ const inConsole = {
   async findInTrail(actor, text) {
     await visit("Audit");
     for (const [label, value] of Object.entries({ Actor: actor, Action: text })) {
-      const box = await find(`input[aria-label^=${label}]`);
-      box.value = value;
-      box.dispatchEvent(new Event("input"));
+      await click(await find(`input[aria-label^=${label}]`), value);
     }
 
     await until("one row", () => all("tbody tr").length === 1);
@@ -195,7 +218,7 @@ const inModeration = {
     await press("Show messages reported by user@localhost");
     const link = await find("dialog a", sender);
     await audit();
-    link.click();
+    await click(link);
     await find("h1", sender);
   },
 
@@ -243,23 +266,18 @@ const inModeration = {
 };
 
 const inInvitation = {
-  async createAccount(name) {
+  async createAccount(name, password) {
     await find("#preview", `${name}@localhost`);
     await audit();
 
-    one("#password").value = PASSWORD;
-    one("#submit").click();
+    await click(one("#password"), `${password}\n`);
     await find("h1", "Your account is ready");
     await audit();
-
-    const chat = await control("Open the web chat");
-    return chat.href;
   },
 };
 
 const inChat = {
-  async logInToChat(jid) {
-    await submit("Log in", { jid, password: PASSWORD });
+  async awaitKeys() {
     await find(INPUT);
     for (const node of ["devices", "bundles"]) {
       await until(`the OMEMO ${node}`, () => socket.received.includes(`<publish node='urn:xmpp:omemo:2:${node}'`));
@@ -281,15 +299,12 @@ const inChat = {
   },
 
   async turnOmemoOn() {
-    const toggle = await find(".toggle-omemo[data-disabled=false]");
-    toggle.click();
+    await click(await find(".toggle-omemo[data-disabled=false]"));
     await find(".toggle-omemo .fa-lock");
   },
 
   async say(text) {
-    const input = await find(`${INPUT}:enabled`);
-    input.value = text;
-    input.dispatchEvent(new KeyboardEvent("keydown", { key: "Enter" }));
+    await click(await find(INPUT), `${text}\n`);
     await inChat.read(text);
   },
 
@@ -355,15 +370,14 @@ async function visit(...labels) {
 /** Fills in a form, and waits until it has closed. */
 async function submit(label, fields = {}) {
   const button = await control(label);
-  for (const [name, value] of Object.entries(fields)) button.form.elements[name].value = value;
+  for (const [name, value] of Object.entries(fields)) await click(button.form.elements[name], value);
 
-  button.click();
+  await click(button);
   await until(`the end of "${label}"`, () => !button.isConnected);
 }
 
 async function press(label) {
-  const element = await control(label);
-  element.click();
+  await click(await control(label));
 }
 
 /** An open dialog covers the other controls. */

@@ -6,16 +6,20 @@ use std::fs;
 use std::process::Command;
 
 use conclave_testkit::{Execute, STEP_LIMIT, send_signal, within};
+use conclave_xmpp::FullJid;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use crate::chromium::Chromium;
 use crate::common::{DevServer, RawClient, join};
+use crate::screen::Screen;
 use crate::web_chat::{PROBE, converse};
 
 const GROUP: &str = "<b id=injected>Garden</b> & co";
 
 const MARKUP: &str = "<img id=injected src=x onerror=alert(1)> &amp;";
+
+const PASSWORD: &str = "a walk in the garden";
 
 /// A person's tab. `onboarding.js` has what the person can do there.
 struct Person(Chromium);
@@ -66,7 +70,9 @@ fn an_admin_invites_two_people_who_talk_while_a_node_dies() {
     bob.does("loseRoom", &[]);
     ann.does("loseColleague", &["bob"]);
     admin.does("seeOccupants", &[&room, "ann"]);
-    RawClient::after(server.dev.address(1, "c2s"), 4, "bob", "phone").ask(&join(&room, "bob"), "<registration-required");
+    let phone = FullJid::parse("bob@localhost/phone").unwrap();
+    let mut phone = RawClient::logging_in(server.dev.address(1, "c2s"), 4, &phone, PASSWORD);
+    phone.ask(&join(&room, "bob"), "<registration-required");
 
     // The dead node took this request.
     admin.does("findInTrail", &["admin@", &format!("create the group \"{GROUP}")]);
@@ -94,8 +100,7 @@ impl Person {
         let axe = Command::new("../../.ci/axe").execute().success();
 
         let mut tab = browser.incognito();
-        let window = json!({ "width": 1200, "height": 800, "deviceScaleFactor": 1, "mobile": false });
-        tab.call("Emulation.setDeviceMetricsOverride", window);
+        tab.resize(Screen::Desktop);
         tab.open(url.as_str().unwrap(), &[PROBE, &actions].concat());
         tab.until("one('h1')");
         tab.eval(&fs::read_to_string(axe.trim()).unwrap());
@@ -105,11 +110,11 @@ impl Person {
     /// Goes from an invitation to the web chat.
     fn follows(browser: &Chromium, link: &Value, name: &str) -> Person {
         let mut person = Person::opens(browser, link);
-        let chat = person.does("createAccount", &[name]);
+        person.does("createAccount", &[name, PASSWORD]);
 
-        person.0.open(chat.as_str().unwrap(), "");
-        person.0.until("one('input[name=jid]')");
-        person.does("logInToChat", &[name]);
+        person.0.press("Open the web chat");
+        person.0.until("one('converse-muc')");
+        person.does("awaitKeys", &[]);
         person
     }
 
@@ -122,6 +127,17 @@ impl Person {
 
     #[track_caller]
     fn does(&mut self, action: &str, arguments: &[&str]) -> Value {
-        self.0.resolve(&format!("perform({action:?}, {arguments:?})"))
+        self.0.eval(&format!("begin({action:?}, {arguments:?})"));
+        loop {
+            let mut step = self.0.resolve("nextStep()");
+            if step["click"] != true {
+                return step["result"].take();
+            }
+
+            self.0.click("[data-clicked]", "");
+            if let Some(text) = step["text"].as_str() {
+                self.0.type_over(text);
+            }
+        }
     }
 }

@@ -1,12 +1,17 @@
 //! Converse.js as the nodes serve it, in a real browser.
 
 mod delivery;
+mod history;
 mod lists;
 mod logins;
 mod names;
 mod omemo;
 mod reading;
+mod references;
+mod rooms;
+mod search;
 mod tab;
+mod typing;
 
 use std::process::Command;
 
@@ -38,9 +43,8 @@ fn the_chat_works_under_its_policy_and_outlives_its_node() {
     // The port of the uploads leads to the first living node.
     let host = between(&phone.slot(1, "image/png").unwrap().url, "http://", "/");
     page.open(&format!("http://{host}/chat"), PROBE);
-    page.until("one('input[name=jid]')");
-    page.eval("one('input[name=jid]').value = 'user'");
-    page.enter("input[name=password]", "password");
+    page.fill("Username", "user");
+    page.fill("Password", "password\n");
     page.until(&format!("one('{INPUT}')"));
 
     // The keys come from WebAssembly, and the emoji from a file.

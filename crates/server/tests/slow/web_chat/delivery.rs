@@ -113,6 +113,5 @@ fn a_lost_correction_keeps_its_text_and_can_be_repeated() {
 fn correct(tab: &mut Tab, text: &str) {
     tab.page.eval("one('.chat-textarea').dispatchEvent(new KeyboardEvent('keydown', { key: 'ArrowUp' }))");
     tab.page.until("one('.chat-textarea.correcting').value");
-    tab.page.eval("one('.chat-textarea').select()");
     tab.say(text);
 }

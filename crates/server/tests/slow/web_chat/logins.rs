@@ -5,6 +5,9 @@ use conclave_testkit::Execute;
 use super::tab::{Tab, Team};
 use crate::chromium::Chromium;
 use crate::common::{CONCLAVE, between};
+use crate::screen::{Screen, on_both_screens};
+
+on_both_screens!(a_second_login_in_a_tab_works, a_new_password_brings_the_plain_form, an_invitee_ends_in_the_chat);
 
 #[test]
 fn a_password_that_saslprep_changes_logs_in() {
@@ -103,4 +106,69 @@ fn a_logout_leaves_only_the_messages_that_no_archive_gives_back() {
     ["plain to a colleague", "plain answer"].into_iter().for_each(|text| tab.read(text));
     tab.click(".open-room[data-room-jid^=hall]");
     ["first secret", "plain in the room", "second secret"].into_iter().for_each(|text| tab.read(text));
+}
+
+fn a_second_login_in_a_tab_works(screen: Screen) {
+    let team = Team::start();
+    team.run("group create Annex --room annex");
+    team.run("group add Annex user");
+    let mut tab = team.tab_on(screen);
+
+    for room in ["hall", "annex", "hall"] {
+        tab.log_out();
+        tab.submit_login("user", "password");
+        tab.page.until("hasCaughtUp()");
+
+        tab.open_room(room);
+        let line = format!("back after {} frames", tab.page.eval("Date.now()"));
+        tab.say(&line);
+        tab.await_frame(&line);
+    }
+}
+
+fn a_new_password_brings_the_plain_form(screen: Screen) {
+    let team = Team::start();
+    let mut tab = team.tab_on(screen);
+    tab.page.until("hasStoredKeys()");
+
+    tab.show_lists();
+    tab.click(".show-profile");
+    tab.click("#passwordreset-tab");
+    for field in ["password", "password_check"] {
+        tab.click(&format!(".modal input[name={field}]"));
+        tab.page.type_text("sunshine");
+    }
+    tab.page.type_text("\n");
+    tab.page.sees("among the commonest");
+
+    let change = || CONCLAVE.at(&team.0.dev.node_dir(1), &["user", "passwd", "user"]).env("CONCLAVE_PASSWORD", "other").execute();
+    tab.leave_and_return(|| drop(change().success()));
+    tab.page.until("!hasStoredKeys() && sight.text('label').includes('Username') && !sight.text().includes('incorrect')");
+
+    tab.submit_login("user", "password");
+    tab.page.sees("incorrect");
+    tab.submit_login("user", "other");
+    tab.open_room("hall");
+}
+
+/// Somebody else is logged in, in this browser.
+fn an_invitee_ends_in_the_chat(screen: Screen) {
+    let team = Team::start();
+    team.run(&format!("settings set web_url http://{}", team.0.web(1)));
+    let mut colleague = team.colleague();
+    let mut tab = team.tab_on(screen);
+    tab.page.until("hasStoredKeys()");
+
+    tab.page.open(team.0.dev.user(&["invite", "rosalind", "--web", "--group", "Team"]).trim(), "");
+    for (password, text) in [("password", "commonest"), ("Rosalind", "your name"), ("12345678", "commonest")] {
+        tab.page.fill("New password", &format!("{password}\n"));
+        tab.page.finds("#problem", text);
+    }
+
+    tab.page.fill("New password", "a walk in Arden\n");
+    tab.page.press("Open the web chat");
+    tab.page.until("hasCaughtUp()");
+    tab.say("hello all");
+    assert!(colleague.until("hello all").contains("/rosalind'"));
+    assert_eq!(tab.page.eval("JSON.stringify(sessionStorage).includes('Arden')"), false);
 }

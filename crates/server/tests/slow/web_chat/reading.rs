@@ -4,7 +4,11 @@ use std::time::Duration;
 
 use conclave_testkit::within;
 
+use super::history::FLOOD;
 use super::tab::Team;
+use crate::screen::{Screen, on_both_screens};
+
+on_both_screens!(badges_have_the_counts_of_the_server, a_page_that_returns_shows_present_presences);
 
 fn await_count(team: &Team, count: &str) {
     let is_listed = || team.0.dev.user(&["conversations", "user"]).contains(&format!(" {count} unread")).then_some(());
@@ -57,4 +61,55 @@ fn the_conversation_before_a_large_purge_stays_in_sight() {
 
     colleague.say("hall", "afterwards");
     tab.read("afterwards");
+}
+
+fn badges_have_the_counts_of_the_server(screen: Screen) {
+    const ROOM_BADGE: &str = "[data-room-jid^=annex] .badge";
+
+    let team = Team::with(1, &FLOOD);
+    let mut colleague = team.colleague();
+    let mut tab = team.tab_on(screen);
+    team.run("group create Annex --room annex");
+    team.run("group add Annex user user2");
+    tab.open_room("annex");
+    tab.open_room("hall");
+    colleague.enter("annex", "user2");
+
+    tab.reload_after(|| {
+        team.run("session end user");
+        for number in 0..30 {
+            colleague.send(&format!("<message type='chat' id='{number}' to='user@localhost'><body>{number}</body></message>"));
+            colleague.say("annex", &format!("line {number}"));
+        }
+    });
+    tab.show_lists();
+    tab.page.until(&format!("sight.text('{ROOM_BADGE}') === '30' && sight.text('[data-group=Team] .badge') === '30'"));
+
+    colleague.say("annex", "one more");
+    tab.page.sees_in(ROOM_BADGE, "31");
+
+    // Another device reads the room.
+    let mut phone = team.0.bind("user", "phone");
+    let (newest, _) = phone.archive("annex").pop().unwrap();
+    phone.mark_read("annex", &newest);
+    tab.page.until(&format!("!one('{ROOM_BADGE}')"));
+}
+
+fn a_page_that_returns_shows_present_presences(screen: Screen) {
+    let team = Team::start();
+    team.0.dev.user(&["name", "user", "Ada Lee"]);
+    let _colleague = team.colleague();
+    let mut tab = team.tab_on(screen);
+    if screen == Screen::Desktop {
+        tab.page.sees_in(".occupant-nick", "user2");
+        assert_eq!(tab.page.text_of(".occupant-badges"), "");
+    }
+
+    tab.show_lists();
+    tab.page.sees_in("converse-user-profile", "Ada Lee");
+    tab.page.sees_in(".contact-name--online", "user2");
+
+    tab.reload_after(|| ["session end user", "session end user2"].into_iter().for_each(|command| team.run(command)));
+    tab.show_lists();
+    tab.page.sees_in(".contact-name--offline", "user2");
 }

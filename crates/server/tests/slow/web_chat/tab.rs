@@ -1,24 +1,30 @@
 //! A team's server, and what a user does in a tab of its web chat.
 
-use serde_json::json;
-
 use super::{PROBE, converse};
 use crate::chromium::Chromium;
 use crate::common::{DevServer, RawClient};
+use crate::screen::Screen;
 
-const INPUT: &str = ".chat-textarea:enabled";
+pub const INPUT: &str = ".chatbox:not(.hidden) .chat-textarea:enabled";
+
+pub const HISTORY: &str = ".chatbox:not(.hidden) .chat-content__messages";
 
 /// One node. `user`, `user2` and `user3` are in the group Team, which has the room `hall`.
 pub struct Team(pub DevServer);
 
 pub struct Tab {
     pub page: Chromium,
+    screen: Screen,
     url: String,
 }
 
 impl Team {
     pub fn start() -> Team {
-        let team = Team(DevServer::with_limits(1, &[("CONCLAVE_WEB_CHAT_DIR", &converse())]));
+        Team::with(1, &[])
+    }
+
+    pub fn with(nodes: u16, settings: &[(&str, &str)]) -> Team {
+        let team = Team(DevServer::with_limits(nodes, &[&[("CONCLAVE_WEB_CHAT_DIR", converse().as_str())], settings].concat()));
         team.run("group create Team --room hall");
         team.run("group add Team user user2 user3");
         team
@@ -38,27 +44,39 @@ impl Team {
 
     /// `user`, in the room.
     pub fn tab(&self) -> Tab {
-        let mut tab = Tab::open(Chromium::start(), self, "");
+        self.tab_on(Screen::Desktop)
+    }
+
+    pub fn tab_on(&self, screen: Screen) -> Tab {
+        let mut tab = Tab::at(Chromium::start(), screen, format!("http://{}/chat/", self.0.web(1)));
         tab.log_in("user", "password");
         tab
     }
 }
 
 impl Tab {
-    pub fn open(mut page: Chromium, team: &Team, fragment: &str) -> Tab {
-        let window = json!({ "width": 1200, "height": 800, "deviceScaleFactor": 1, "mobile": false });
-        page.call("Emulation.setDeviceMetricsOverride", window);
+    pub fn open(page: Chromium, team: &Team, fragment: &str) -> Tab {
+        Tab::at(page, Screen::Desktop, format!("http://{}/chat/{fragment}", team.0.web(1)))
+    }
 
-        let url = format!("http://{}/chat/{fragment}", team.0.web(1));
+    pub fn at(mut page: Chromium, screen: Screen, url: String) -> Tab {
+        page.resize(screen);
         page.open(&url, PROBE);
-        Tab { page, url }
+        Tab { page, screen, url }
+    }
+
+    /// Another person's tab, in the same browser.
+    pub fn beside(&self, name: &str) -> Tab {
+        let mut tab = Tab::at(self.page.incognito(), self.screen, self.url.clone());
+        tab.log_in(name, "password");
+        tab
     }
 
     #[track_caller]
     pub fn submit_login(&mut self, name: &str, password: &str) {
-        self.page.until("one('input[name=jid]')");
-        self.page.eval(&format!("one('input[name=jid]').value = '{name}'"));
-        self.page.enter("input[name=password]", password);
+        self.page.fill("Username", name);
+        self.page.fill("Password", password);
+        self.page.type_text("\n");
     }
 
     /// The first login in this browser.
@@ -71,11 +89,32 @@ impl Tab {
     }
 
     pub fn log_out(&mut self) {
-        let entry = "[...document.querySelectorAll('.modal.show :is(a, button)')].find((it) => /Log out/.test(it.textContent))";
-        for control in ["one('.show-profile')", entry, "one('converse-confirm-modal button[type=submit]')"] {
-            self.page.until(control);
-            self.page.eval(&format!("{control}.click()"));
+        self.show_lists();
+        self.click(".show-profile");
+        self.page.click(".modal.show :is(a, button)", "Log out");
+        self.click("converse-confirm-modal button[type=submit]");
+    }
+
+    /// A phone shows either the lists or a chat.
+    pub fn show_lists(&mut self) {
+        if self.screen == Screen::Phone && self.page.text_of("converse-rooms-list").is_empty() {
+            self.click("converse-controlbox-navback converse-icon");
         }
+    }
+
+    #[track_caller]
+    pub fn open_room(&mut self, room: &str) {
+        self.show_lists();
+        self.click(&format!(".open-room[data-room-jid^='{room}@']"));
+        self.page.hover(&format!("converse-muc[jid^='{room}@'] .chat-textarea"), "");
+    }
+
+    /// Chooses an entry in the menu of a message.
+    #[track_caller]
+    pub fn act_on(&mut self, text: &str, action: &str) {
+        self.page.hover(".chat-msg__text", text);
+        self.click(".chat-msg:hover .chat-msg__actions .dropdown-toggle");
+        self.page.click(".dropdown-menu.show button", action);
     }
 
     /// Waits for a frame from the node on the present connection, even if the page then loses it.
@@ -86,20 +125,20 @@ impl Tab {
 
     #[track_caller]
     pub fn click(&mut self, selector: &str) {
-        self.page.until(&format!("one({selector:?})"));
-        self.page.eval(&format!("one({selector:?}).click()"));
+        self.page.click(selector, "");
     }
 
     pub fn open_direct_chat(&mut self) {
+        self.show_lists();
         self.click(".open-chat[data-jid^=user2]");
-        self.page.until("one('converse-chat .chat-textarea').checkVisibility()");
+        self.page.hover("converse-chat .chat-textarea", "");
     }
 
     #[track_caller]
     pub fn say(&mut self, text: &str) {
-        self.page.until(&format!("one('{INPUT}')"));
-        self.page.enter(INPUT, text);
-        self.page.until(&format!("one('{INPUT}').value === '' && isStored({text:?})"));
+        self.click(INPUT);
+        self.page.type_over(&format!("{text}\n"));
+        self.page.until(&format!("isStored({text:?})"));
         self.read(text);
     }
 
@@ -148,11 +187,14 @@ impl Tab {
     /// Leaves the page, and loads it again after `meanwhile`.
     #[track_caller]
     pub fn reload_after(&mut self, meanwhile: impl FnOnce()) {
+        self.leave_and_return(meanwhile);
+        self.page.until(&format!("one('{INPUT}')"));
+    }
+
+    pub fn leave_and_return(&mut self, meanwhile: impl FnOnce()) {
         self.page.open("about:blank", "");
         self.page.until("location.href === 'about:blank'");
         meanwhile();
-
         self.page.open(&self.url, "");
-        self.page.until(&format!("one('{INPUT}')"));
     }
 }

@@ -1,0 +1,50 @@
+//! The search at the server, and the way from a hit to its place.
+
+use super::history::{FLOOD, scroll_to};
+use super::tab::{INPUT, Team};
+use crate::screen::{Screen, on_both_screens};
+
+const MARKUP: &str = "the budget <b id=injected>&amp;";
+
+const HITS: &str = "#conclave-search-hits";
+
+on_both_screens!(a_hit_leads_to_its_place_in_the_history);
+
+fn a_hit_leads_to_its_place_in_the_history(screen: Screen) {
+    let team = Team::with(1, &FLOOD);
+    let mut colleague = team.colleague();
+    for number in 0..260 {
+        colleague.say("hall", &format!("{} {number}", if number == 70 { "budget" } else { "number" }));
+    }
+
+    let body = MARKUP.replace('&', "&amp;").replace('<', "&lt;");
+    colleague.send(&format!("<message type='chat' id='d' to='user@localhost'><body>{body}</body></message>"));
+    colleague.say("hall", "good night");
+
+    let mut tab = team.tab_on(screen);
+    tab.open_room("hall");
+    tab.click(INPUT);
+    tab.page.type_text("/search budget\n");
+    tab.page.sees_in(HITS, "budget 70");
+    assert!(!tab.page.text_of(HITS).contains(MARKUP));
+
+    tab.page.press("budget 70");
+    tab.page.sees_in(".conclave-target", "budget 70");
+    let seen = scroll_to(&mut tab, 259, 1);
+    assert_eq!(Vec::from_iter((70..260).filter(|number| !seen.contains(number))), [] as [u32; 0]);
+
+    tab.page.press("Search");
+    tab.page.press("In all chats");
+    tab.page.sees_in(HITS, "budget 70");
+    tab.page.press(MARKUP);
+    tab.page.sees_in("converse-chat .conclave-target", "the budget");
+    assert_eq!(tab.page.eval("one('#injected')"), serde_json::Value::Null);
+
+    tab.page.press("Search");
+    tab.page.fill("Words to find", "a b c d e f g h i j k\n");
+    tab.page.sees_in("#conclave-search-status", "10 words");
+    tab.page.fill("Words to find", "nowhere\n");
+    tab.page.sees("No message has these words.");
+
+    assert!(!colleague.archive("hall").iter().any(|(_, text)| text.contains("/search")));
+}
