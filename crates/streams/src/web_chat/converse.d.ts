@@ -8,7 +8,7 @@ declare const converse: {
     $iq(attributes: object): Builder;
     u: { getUniqueId(): string };
   };
-  ROOMSTATUS: Record<"ENTERED" | "CONNECTING" | "DISCONNECTED", number>;
+  ROOMSTATUS: Record<"ENTERED" | "CONNECTING" | "DISCONNECTED" | "DESTROYED", number>;
 };
 
 /** The part of Converse that only a plugin gets. */
@@ -72,7 +72,7 @@ interface Api {
   chats: Record<"get" | "open", (jid: string, attributes: object, force: boolean) => Promise<Chat>>;
   disco: { own: { features: { add(feature: string): void } }; supports(feature: string, jid: string): Promise<boolean> };
   elements: { registry: { [Name in keyof Views]: { prototype: Views[Name] } } };
-  rooms: { open(room: string, attributes: object, show: boolean): Promise<Chat> };
+  rooms: { open(room: string, attributes: { roomconfig?: object } | undefined, show: boolean): Promise<Chat> };
   settings: { set(settings: object): void };
   sendIQ(iq: Element | { tree(): Element }, ...options: unknown[]): Promise<Element>;
   waitUntil(event: string): Promise<void>;
@@ -168,6 +168,7 @@ interface Chat extends Model {
 
 interface Room extends Chat {
   join(nick?: string, password?: string): Promise<void>;
+  onPresence(presence: Element): void;
   onErrorPresence(presence: Element): void;
   setDisconnectionState(...details: unknown[]): void;
 }

@@ -1,4 +1,6 @@
-//! A person makes a room.
+//! A person makes a room, and learns of its end.
+
+use serde_json::Value;
 
 use super::tab::Team;
 use crate::screen::{Screen, on_both_screens};
@@ -21,5 +23,11 @@ fn a_person_names_a_new_room(screen: Screen) {
         tab.say(&format!("first in {room}"));
         tab.await_frame(&format!("first in {room}"));
         assert!(team.0.dev.on(1, &["room", "messages", room]).contains("first in"));
+
+        let shown: Value = serde_json::from_str(&team.0.dev.on(1, &["room", "show", room, "--json"])).unwrap();
+        assert_eq!(shown["exists"]["persistent"], true, "{shown}");
     }
+
+    team.run("room destroy кухня");
+    tab.page.sees("This groupchat no longer exists");
 }

@@ -1,7 +1,7 @@
 //! The search at the server, and the way from a hit to its place.
 
 use super::history::{FLOOD, scroll_to};
-use super::tab::{INPUT, Team};
+use super::tab::{INPUT, Tab, Team};
 use crate::screen::{Screen, on_both_screens};
 
 const MARKUP: &str = "the budget <b id=injected>&amp;";
@@ -32,6 +32,15 @@ fn a_hit_leads_to_its_place_in_the_history(screen: Screen) {
     tab.page.sees_in(".conclave-target", "budget 70");
     let seen = scroll_to(&mut tab, 259, 1);
     assert_eq!(Vec::from_iter((70..260).filter(|number| !seen.contains(number))), [] as [u32; 0]);
+
+    // A button leads back to the present, and so does a new line.
+    for leave in [|tab: &mut Tab| tab.page.press("Newest"), |tab: &mut Tab| tab.say("back again")] {
+        tab.page.press("Search");
+        tab.page.press("budget 70");
+        tab.page.sees_in(".conclave-target", "budget 70");
+        leave(&mut tab);
+        tab.page.sees("good night");
+    }
 
     tab.page.press("Search");
     tab.page.press("In all chats");

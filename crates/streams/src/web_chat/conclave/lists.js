@@ -73,7 +73,7 @@ function nameTheUser({ api, exports, state }) {
   prototype.getDisplayName = function (options) {
     const jid = String(this.get("jid"));
     const name = state.bookmarks?.models.find((bookmark) => bookmark.get("nick"))?.get("nick") ?? jid.split("@")[0];
-    return getDisplayName.call(this, options).replace(jid, () => name);
+    return getDisplayName.call(this, options)?.replace(jid, () => name);
   };
 
   api.listen.on("bookmarksInitialized", () => {

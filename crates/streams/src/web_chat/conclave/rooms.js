@@ -7,7 +7,7 @@ const JOIN_PAUSES_SECONDS = [0, 1, 2, 4, 8, 16, 32];
 
 const BOOKMARKS = "urn:xmpp:bookmarks:1";
 
-export const PATCHES = [subscribeToBookmarks, joinBookmarkedRooms, keepEventHandlers, openLinkedRoom, keepLettersOfNewRooms];
+export const PATCHES = [subscribeToBookmarks, joinBookmarkedRooms, keepEventHandlers, openLinkedRoom, keepLettersOfNewRooms, keepNewRooms, noticeDestruction];
 
 /**
  * Converse asks for the events of XEP-0048, but parses only those of XEP-0402. A group's new room would wait for the next login.
@@ -83,5 +83,36 @@ function keepLettersOfNewRooms({ api }) {
   api.elements.registry["converse-add-muc-modal"].prototype.normalizeNode = (/** @type {string} */ name) => {
     const words = name.toLowerCase().match(/[\p{L}\p{M}\p{N}_.]+/gu);
     return words?.join("-") ?? converse.env.u.getUniqueId();
+  };
+}
+
+/**
+ * A room that a person has named would end with its history when the last tab closes. Only that form passes `roomconfig`.
+ * @param {Client} client
+ */
+function keepNewRooms({ api }) {
+  const { open } = api.rooms;
+
+  api.rooms.open = (room, attributes, show) => {
+    const roomconfig = attributes?.roomconfig;
+    return open(room, roomconfig ? { ...attributes, roomconfig: { ...roomconfig, persistentroom: true } } : attributes, show);
+  };
+}
+
+/**
+ * Converse ignores the presence by which a room announces its end (XEP-0045 §10.9), and would look joined.
+ * @param {Client} client
+ */
+function noticeDestruction({ exports }) {
+  const { prototype } = exports.MUC;
+  const { onPresence } = prototype;
+
+  prototype.onPresence = function (presence) {
+    const destroy = presence.querySelector(":scope[type=unavailable] > x > destroy");
+    const isOwn = converse.env.Strophe.getResourceFromJid(presence.getAttribute("from")) === this.get("nick");
+    if (!destroy || !isOwn) return onPresence.call(this, presence);
+
+    this.save({ moved_jid: destroy.getAttribute("jid"), destroyed_reason: destroy.querySelector("reason")?.textContent });
+    this.session?.save({ connection_status: converse.ROOMSTATUS.DESTROYED });
   };
 }

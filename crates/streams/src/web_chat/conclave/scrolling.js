@@ -60,6 +60,18 @@ class Reader {
     new ResizeObserver(() => this.adjust()).observe(history);
     history.listenTo(chat.ui, "change:target change:window", () => requestAnimationFrame(() => this.adjust()));
     history.listenTo(chat.ui, "change:scrolled", () => chat.ui.get("scrolled") || this.goToNewest());
+    this.offerWayBack();
+  }
+
+  /** Converse has such a button only while there are unread messages. */
+  offerWayBack() {
+    const button = Object.assign(document.createElement("button"), { className: "conclave-newest", textContent: "↓ Newest" });
+    button.addEventListener("click", () => this.chat.ui.set({ scrolled: false }));
+    this.box.after(button);
+
+    const update = () => (button.hidden = !this.chat.ui.get("scrolled"));
+    this.history.listenTo(this.chat.ui, "change:scrolled", update);
+    update();
   }
 
   goToNewest() {

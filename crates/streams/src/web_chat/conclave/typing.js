@@ -168,6 +168,7 @@ function takeLinesAtOnce({ api }) {
     hint.value = "";
     setDraft(chat, box, "");
     chat.setChatState("active", { silent: true });
+    chat.ui.set({ scrolled: false });
     box.focus();
 
     const message = await chat.sendMessage({ body, spoiler_hint });
