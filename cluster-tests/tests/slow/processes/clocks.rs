@@ -79,6 +79,7 @@ async fn a_node_that_starts_a_year_off_dates_by_the_majority() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_lone_node_follows_no_jump_and_a_command_takes_the_time_back() {
     let arena = Arena::start(Ground::new(PROGRAM, 1)).unwrap();
+    arena.tell(1, &["settings", "set", "archive_days", "90"]).unwrap();
     let repair = |more: &[&str]| arena.tell(1, &[&["cluster", "repair-time"], more].concat());
     let (_first, room) = room_at(&arena, 1).await;
     arena.set_clock(1, YEAR_MS, 0).unwrap();
