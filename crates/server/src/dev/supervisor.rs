@@ -72,6 +72,13 @@ pub(super) struct NodeView {
     pub dir: PathBuf,
 }
 
+#[cfg(test)]
+impl NodeView {
+    pub fn in_state(node: usize, state: State) -> NodeView {
+        NodeView { node, state, detail: String::new(), websocket: None, api: None, http: None, dir: PathBuf::new() }
+    }
+}
+
 /// The handle through which the web page of `conclave dev` watches, kills and starts nodes.
 pub(super) struct Control {
     pub views: watch::Receiver<Vec<NodeView>>,

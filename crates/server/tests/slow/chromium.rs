@@ -133,7 +133,7 @@ impl Chromium {
     #[track_caller]
     pub fn until(&mut self, condition: &str) {
         let start = Instant::now();
-        while self.eval(&format!("try {{ Boolean({condition}) }} catch {{ false }}")) != true {
+        while !self.holds(condition) {
             if start.elapsed() > LIMIT {
                 let text = self.eval("document.body.innerText");
                 let picture = self.save_picture();
@@ -166,7 +166,20 @@ impl Chromium {
         self.type_text("\n");
     }
 
+    /// A call fails while the page reloads.
+    fn holds(&mut self, condition: &str) -> bool {
+        let expression = format!("try {{ Boolean({condition}) }} catch {{ false }}");
+        let Ok(outcome) = self.try_call("Runtime.evaluate", json!({ "expression": expression })) else { return false };
+
+        assert!(outcome["exceptionDetails"].is_null(), "{condition}: {outcome}");
+        outcome["result"]["value"] == true
+    }
+
     pub fn call(&mut self, method: &str, params: Value) -> Value {
+        self.try_call(method, params).unwrap_or_else(|error| panic!("{method}: {error}"))
+    }
+
+    fn try_call(&mut self, method: &str, params: Value) -> Result<Value, Value> {
         self.last_id += 1;
         let mut command = json!({ "id": self.last_id, "method": method, "params": params });
         if let Some(session) = &self.session {
@@ -177,8 +190,7 @@ impl Chromium {
             let Message::Text(text) = self.socket.read().unwrap() else { continue };
             let mut message: Value = serde_json::from_str(&text).unwrap();
             if message["id"] == self.last_id {
-                assert!(message["error"].is_null(), "{method}: {message}");
-                return message["result"].take();
+                return if message["error"].is_null() { Ok(message["result"].take()) } else { Err(message["error"].take()) };
             }
             if message["method"] == "Runtime.exceptionThrown" {
                 self.exceptions.push(message["params"].take());

@@ -19,6 +19,7 @@ on_both_screens!(
     no_invitation_ends_in_silence,
     the_admin_chooses_how_a_staff_list_is_read,
     the_trash_and_errors_speak_the_words_of_the_pages,
+    exports_are_read_as_their_programs_save_them,
 );
 
 struct Console {
@@ -160,6 +161,48 @@ fn the_admin_chooses_how_a_staff_list_is_read(screen: Screen) {
     console.page.press("Make links");
     console.page.sees("Made 2 links");
     assert_eq!(console.invitations(), ["al@localhost [1]", "br@localhost [1]"]);
+}
+
+fn exports_are_read_as_their_programs_save_them(screen: Screen) {
+    let mut console = Console::open(1, screen);
+    console.visit("Invitations");
+
+    for sheet in [
+        "userPrincipalName;displayName;accountEnabled\nann@example.com;Ann Lee;WAHR\nbob@example.com;Bob Ray;FALSCH",
+        "login,firstName,lastName,status\nann@example.com,Ann,Lee,ACTIVE\nbob@example.com,Bob,Ray,DEPROVISIONED",
+        "Name,SamAccountName,Enabled\nAnn Lee,ann,True\nBob Ray,bob,False",
+        "Name;Vorname;E-Mail\nLee;Ann;mailto:ann@example.com",
+        "EMAIL ADDRESS [REQUIRED]\nAnn Lee <ann@example.com>",
+    ] {
+        console.check_sheet(sheet);
+        console.page.finds(".badge", "1 to invite");
+        console.page.finds("tbody tr", "Ann Lee");
+
+        let names =
+            "[...document.querySelectorAll('dialog [data-column=\"Login name\"]')].map((cell) => cell.textContent).join('')";
+        assert_eq!(console.page.eval(names), "ann", "{sheet}");
+        console.page.press("Cancel");
+    }
+}
+
+#[test]
+fn a_notice_stays_as_long_as_it_takes_to_read() {
+    let mut console = Console::open(1, Screen::Desktop);
+    console.visit("Groups");
+
+    // The page's clock then runs only for the given time.
+    let pass = |console: &mut Console, seconds: u64| {
+        let end = console.page.eval("performance.now()").as_f64().unwrap() + seconds as f64 * 1000.0;
+        console.page.call("Emulation.setVirtualTimePolicy", json!({ "policy": "advance", "budget": seconds * 1000 + 100 }));
+        console.page.until(&format!("performance.now() >= {end}"));
+    };
+
+    // Only a failover at the right moment leaves a change pending.
+    console.page.resolve("import('./pages/group_actions.js').then(({ report }) => report('Added 2 members.', { pending: [1] }))");
+    pass(&mut console, 7);
+    assert!(console.page.text_of(NOTICE).contains("Added 2 members."));
+    pass(&mut console, 20);
+    assert_eq!(console.page.text_of(NOTICE), "");
 }
 
 fn the_trash_and_errors_speak_the_words_of_the_pages(screen: Screen) {

@@ -67,3 +67,19 @@ async fn look_up(views: watch::Receiver<Vec<NodeView>>, wanted: Arc<Notify>, res
         sleep(LOOKUP_INTERVAL).await;
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_lookup_leaves_the_last_home_unless_that_is_down() {
+        let (views, viewed) = watch::channel(vec![NodeView::in_state(1, State::Up)]);
+        let (_results, found) = watch::channel(Some(1));
+        let home = Home { wanted: Arc::default(), found, views: viewed };
+        assert_eq!(home.latest().await, Some(1));
+
+        views.send_replace(vec![NodeView::in_state(1, State::Down)]);
+        assert_eq!(home.latest().await, None);
+    }
+}

@@ -23,7 +23,7 @@ impl Site {
             Sanction::Block => self.change_blocklist("block"),
             Sanction::ServiceBan => _ = self.run(&format!("ban add {subject}")),
             Sanction::Suspension => _ = self.run(&format!("user suspend {subject}")),
-            Sanction::NewPassword => assert!(self.run_with_new_password("passwd")),
+            Sanction::NewPassword => assert!(self.run_with_new_password(&["passwd", "--keep-sessions"])),
             Sanction::Reset => use_link(self.server.open(), &self.run(&format!("user reset {subject}")), "user", NEW_PASSWORD),
             Sanction::Lockout => self.link = self.run(&format!("user lockout {subject}")),
             Sanction::GroupInTrash => {
@@ -53,7 +53,7 @@ impl Site {
             Sanction::GroupInTrash => _ = self.run("trash undo Team"),
             Sanction::AccountInTrash => _ = self.run(&format!("trash undo {subject}")),
             Sanction::Deletion => {
-                within(LIMIT, "the end of the deletion", || self.run_with_new_password("add").then_some(()));
+                within(LIMIT, "the end of the deletion", || self.run_with_new_password(&["add"]).then_some(()));
                 self.subject.password = NEW_PASSWORD;
             }
         }
@@ -70,8 +70,8 @@ impl Site {
         assert!(self.owner.ask("iq", "type='set'", &request));
     }
 
-    fn run_with_new_password(&self, verb: &str) -> bool {
-        let mut command = CONCLAVE.at(&self.server.dev.node_dir(1), &["user", verb, &self.subject.account]);
+    fn run_with_new_password(&self, words: &[&str]) -> bool {
+        let mut command = CONCLAVE.at(&self.server.dev.node_dir(1), &[&["user"], words, &[&self.subject.account]].concat());
         command.env("CONCLAVE_PASSWORD", NEW_PASSWORD).execute().status.success()
     }
 

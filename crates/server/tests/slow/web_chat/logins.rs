@@ -50,9 +50,10 @@ fn forgets_the_login(end: impl FnOnce(&Team, &mut Tab)) {
     let mut tab = team.tab();
     tab.page.until("hasStoredKeys()");
 
+    tab.page.eval("window.hasYetToReload = true");
     end(&team, &mut tab);
 
-    tab.page.until("!hasStoredKeys() && one('input[name=password]')");
+    tab.page.until("!window.hasYetToReload && !hasStoredKeys() && one('input[name=password]')");
     assert_eq!(tab.page.eval("one('input[name=jid]').value + one('input[name=password]').value"), "");
     assert_eq!(tab.page.eval("'conversejs-session-jid' in localStorage"), false);
 }
@@ -143,6 +144,7 @@ fn a_new_password_brings_the_plain_form(screen: Screen) {
 
     let change = || CONCLAVE.at(&team.0.dev.node_dir(1), &["user", "passwd", "user"]).env("CONCLAVE_PASSWORD", "other").execute();
     tab.leave_and_return(|| drop(change().success()));
+    tab.page.until("performance.getEntriesByType('navigation')[0].type === 'reload'");
     tab.page.until("!hasStoredKeys() && sight.text('label').includes('Username') && !sight.text().includes('incorrect')");
 
     tab.submit_login("user", "password");

@@ -92,7 +92,10 @@ impl Tab {
         self.show_lists();
         self.click(".show-profile");
         self.page.click(".modal.show :is(a, button)", "Log out");
+
+        self.page.eval("window.hasYetToReload = true");
         self.click("converse-confirm-modal button[type=submit]");
+        self.page.until("!window.hasYetToReload");
     }
 
     /// A phone shows either the lists or a chat.
