@@ -83,13 +83,15 @@ async def run(server: str, lab: Lab) -> None:
     expect(await manual.shell("! conclave import move 2>&1"), "nothing was imported", "--source password|ldap")
     # ejabberd exports no personal archives.
     import_files = partial(manual.follow, SECTION, accepts_loss=server == "ejabberd")
-    expect(await import_files(), " new\n", "rooms: 1 new\n")
 
+    # The import binds the others to their entries, so only the first one can miss a name.
     manage("ldapdelete", f"uid=early,{BASE}")
+    expect(await import_files(), " new\n", "rooms: 1 new\n", "the directory lacks the name", f"  early@{people.DOMAIN}\n")
+
     # A new export of ejabberd would leave that account out.
     if server == "prosody":
         await manual.follow(server)
-    expect(await import_files(), " unchanged\n", "the directory lacks the name", f"  early@{people.DOMAIN}\n")
+    expect(await import_files(), " unchanged\n")
 
     mira = await people.log_in("mira", has_moved=True)
     contacts = await mira.result("get", None, people.ROSTER.format(""))

@@ -58,7 +58,10 @@ async def run(server: str, lab: Lab) -> None:
     assert {f"member speaks {CLUB}", f"visitor joins {HALL}"} <= before, before
     assert not {f"visitor speaks {HALL}", f"visitor reads {CLUB}", f"banned joins {HALL}"} & before, before
 
-    for section in "Prepare Conclave", server, FETCH, "Import":
+    for section in "Prepare Conclave", server, FETCH:
         await manual.follow(section)
+    # ejabberd exports no personal archives.
+    await manual.follow("Import", accepts_loss=server == "ejabberd")
+
     after = await allowed(has_moved=True)
     assert after == before, f"newly allowed: {after - before}; newly refused: {before - after}"
