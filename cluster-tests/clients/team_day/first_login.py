@@ -14,7 +14,8 @@ from .client import DOMAIN, ROOMS, Client
 from .cluster import SURVIVORS, Cluster
 from .dino import Dino
 from .gajim import Gajim
-from .team import CHOSEN_PASSWORD, (
+from .team import (
+    CHOSEN_PASSWORD,
     PASSWORD,
     C,
     Devices,
