@@ -201,7 +201,8 @@ impl Site {
 
         let model = &mut self.fates.model;
         let url = format!("{ORIGIN}{}", slot.get_path);
-        let file = model.add_holder(&url, Details::File(File { slot: Some(slot), uploader, born: model.hour }));
+        let details = File { slot: Some(slot), uploader, born: model.hour, has_counted_links: !model.awaits_upgrade };
+        let file = model.add_holder(&url, Details::File(details));
         model.add_copy(id, file, Role::Content);
         Ok(file)
     }

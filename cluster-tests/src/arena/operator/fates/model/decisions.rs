@@ -145,6 +145,11 @@ impl Model {
             return;
         }
 
+        let is_counted = self.holders[file].file().is_some_and(|file| file.has_counted_links);
+        if !is_counted && !self.awaits_upgrade {
+            return;
+        }
+
         if others.is_empty() && self.holders[author].is_kept() && !self.awaits_upgrade {
             self.holders[file].standing.hide(Wait::since(self.hour, UNLINKED));
         } else {

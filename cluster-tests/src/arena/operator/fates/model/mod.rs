@@ -74,6 +74,8 @@ pub struct File {
     pub slot: Option<Slot>,
     pub uploader: HolderId,
     pub born: u64,
+    /// Nobody has counted the links to a file from before the upgrade, so no retraction is known to end the last one.
+    pub has_counted_links: bool,
 }
 
 /// An item in one holder. A direct message has three copies: two in archives, and one in offline storage.

@@ -23,7 +23,7 @@ fn send(model: &mut Model, number: u32, author: HolderId, to: HolderId, link: Op
 }
 
 fn upload(model: &mut Model, number: u32, uploader: HolderId) -> HolderId {
-    let file = model.add_holder("url", Details::File(File { slot: None, uploader, born: model.hour }));
+    let file = model.add_holder("url", Details::File(File { slot: None, uploader, born: model.hour, has_counted_links: true }));
     model.add_copy(item(number), file, Role::Content);
     file
 }
