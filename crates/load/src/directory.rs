@@ -100,7 +100,7 @@ async fn start_cluster(clusters: &Clusters, servers: &[Server], dir: &Path) -> R
     let password = dir.join("password");
     fs::write(&password, "password")?;
 
-    let urls = Vec::from_iter(servers.iter().map(|server| format!("ldap://127.0.0.1:{}", server.port))).join(" ");
+    let urls = Vec::from_iter(servers.iter().map(|server| format!("ldap://127.0.0.1:{}", server.port))).join(",");
     let settings = [
         ("CONCLAVE_LDAP_URLS", urls.as_str()),
         ("CONCLAVE_LDAP_BASE", "o=load"),
