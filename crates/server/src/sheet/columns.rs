@@ -1,12 +1,13 @@
 //! Finds the columns of a staff list: those that the admin has chosen, and otherwise those with known headings.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use clap::Args;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::statuses::is_status_heading;
+use super::statuses::{is_plain_status, is_status_heading};
 use super::{FULL_NAME, Header, NAME, Record, Sheet, heading};
 
 const LOGIN_NAME: [&str; 2] = ["loginname", "samaccountname"];
@@ -87,7 +88,11 @@ impl Columns {
     pub fn find(sheet: &Sheet, chosen: &ChosenColumns) -> Result<Columns, String> {
         // One heading makes a header, so a title such as "Login" or a wrong delimiter can match too.
         let rank = |one: &Columns| (Reverse(one.used().count()), one.header.line, Reverse(one.header.cells.len()));
-        let best = sheet.possible_headers().filter_map(|header| Columns::of(header, sheet, chosen)).min_by_key(rank);
+        let mut best = sheet.possible_headers().filter_map(|header| Columns::of(header, sheet, chosen)).min_by_key(rank);
+
+        if let Some(columns) = best.as_mut().filter(|_| chosen.status.is_none()) {
+            columns.add_statuses_by_cells(sheet);
+        }
 
         best.ok_or_else(|| {
             let is_absent = |wanted: &&String| sheet.possible_headers().all(|header| named(&header, wanted).is_none());
@@ -129,6 +134,20 @@ impl Columns {
             status: chosen.status.as_ref().map_or_else(|| headed(is_status_heading), several),
             header,
         })
+    }
+
+    /// No list has every heading. A column that nothing else reads, and that says "active" of somebody, has statuses.
+    fn add_statuses_by_cells(&mut self, sheet: &Sheet) {
+        let with_status = |record: &Record<'_>| {
+            Ok(Vec::from_iter((0..self.header.cells.len()).filter(|column| record.text(*column).is_some_and(is_plain_status))))
+        };
+        let rows = sheet.rows(&self.header, self.login, &[], with_status);
+        let mut found: BTreeSet<usize> = rows.into_iter().filter_map(|row| row.content.ok()).flatten().collect();
+
+        for read in self.used().chain(self.status.iter().copied()) {
+            found.remove(&read);
+        }
+        self.status.extend(found);
     }
 
     /// The heading as the sheet has it.

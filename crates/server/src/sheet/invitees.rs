@@ -233,6 +233,10 @@ mod tests {
             ("Name;Vorname;E-Mail\nLee;Ann;ann.lee@b", "2 ann.lee/Ann Lee/ann.lee@b/"),
             ("EMAIL ADDRESS [REQUIRED]\nAnn Lee <ann@b>\nmailto:bob@b", "2 ann/Ann Lee/ann@b/|3 bob//bob@b/"),
             ("jid\nann@b", "2 ann@b///"),
+            (
+                "login;Zustand\nann;aktiv\nbob;weg",
+                "2 ann///|3 the column \"Zustand\" says \"weg\", which is not known to mean active",
+            ),
             ("login\nann\nbob@b", "2 ann///|3 bob///"),
             ("login,Employment Status\nann,Active\nbob,Inactive", "2 ann///|3 the column \"Employment Status\" says Inactive"),
         ] {

@@ -95,3 +95,9 @@ pub(super) fn status_of(heading: &str, cell: &str) -> Status {
         _ => Status::Unknown,
     }
 }
+
+/// Whether a cell shows that its column has statuses. "Admin" or "guest" may as well be a group.
+pub(super) fn is_plain_status(cell: &str) -> bool {
+    ["active", "inactive", "aktiv", "inaktiv", "actif", "actief", "activo", "ativo", "attivo"]
+        .contains(&cell.to_lowercase().as_str())
+}
