@@ -151,6 +151,9 @@ impl Planner<'_> {
     }
 
     fn withdraw(&mut self, shard: u16, at: &Placement, to: Vec<u32>) {
+        // The learners that stay go on copying.
+        added(&at.voters, &to).into_iter().for_each(|learner| self.disks.reserve(learner, shard));
+
         self.targets.set(shard, to.iter().copied().collect());
         self.list(shard, at.target.clone(), to, MoveReason::Withdrawn, MoveStage::Due);
     }
