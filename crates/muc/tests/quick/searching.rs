@@ -143,6 +143,22 @@ fn retracted_and_expired_messages_are_neither_found_nor_counted() {
 }
 
 #[test]
+fn the_edits_of_a_message_may_name_it_by_different_ids() {
+    let mut stage = Stage::opened();
+    let origin_id = format!("<origin-id xmlns='{}' id='origin'/>", ns::STANZA_ID);
+    stage.play(&format!("owner: <message to='r@c' type='groupchat' id='attribute'><body>tea</body>{origin_id}</message>"));
+
+    for (body, id) in [("green tea", "attribute"), ("black tea", "origin")] {
+        (0..30).for_each(|_| say(&mut stage, "<body>milk</body>"));
+        say(&mut stage, &format!("<body>{body}</body><replace xmlns='{}' id='{id}'/>", ns::CORRECT));
+    }
+
+    for is_backward in [false, true] {
+        assert_eq!(pages(&mut stage, &words("tea"), 10, is_backward).concat(), ["black tea"]);
+    }
+}
+
+#[test]
 fn a_search_takes_one_field_with_one_value_beside_the_other_filters() {
     let mut stage = with_messages(1, "green tea");
     stage.play(&join("bob", "Bob"));

@@ -3,11 +3,12 @@
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
+use std::ops::{ControlFlow, RangeInclusive};
 
 use sha1::{Digest, Sha1};
 
 use super::scanned::SplitMessage;
+use super::unread::{ScanLimit, scan_back};
 use super::{ArchiveRecord, MessagePage, MessageSource, Wanted, scan};
 
 /// An edit is found if it is among this many records after its message. They take some tens of milliseconds.
@@ -15,6 +16,9 @@ const DISTANCE_MAX: usize = 10_000;
 
 /// What one query reads in all to find edits: twice what it may scan for hits. Hits beyond that stay unchecked.
 const BYTES_MAX: usize = 32 * 1024 * 1024;
+
+/// What one query reads in all to find the originals of corrections. Most are among the last few records before them.
+const ORIGINALS_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// Reading a record costs about as much as this many bytes of its content.
 const RECORD_BYTES: usize = 64;
@@ -27,6 +31,7 @@ pub(super) struct LaterEdits {
     /// The log indexes for which `uses` reaches far enough.
     covered: Option<RangeInclusive<u64>>,
     read_bytes: usize,
+    originals_bytes: usize,
 }
 
 /// A hash of an id with its sender and its conversation. Each of them can have a kilobyte.
@@ -46,11 +51,45 @@ impl LaterEdits {
 
         let scanned = hit.scanned();
         let message = SplitMessage::of(&scanned);
-        // The corrections of one message all name the original.
-        let mut ids = message.senders_ids().chain([hit.stanza_id().into()]).chain(message.edited_id.clone());
+        let own_ids = message.senders_ids().chain([hit.stanza_id().into()]);
+        let mut ids = Vec::from_iter(own_ids.map(|id| SentId::of(&message, &id)));
+
+        // Later edits name the original, and a retraction may do so by another id than this correction.
+        if let Some(id) = &message.edited_id {
+            let original = SentId::of(&message, id);
+            ids.push(original);
+            ids.extend(self.ids_of(original, hit.index(), source)?);
+        }
 
         let next_use = |id: SentId| self.uses.range((id, hit.index() + 1)..=(id, u64::MAX)).next();
-        Ok(ids.any(|id| next_use(SentId::of(&message, &id)).is_some_and(|(_, next)| *next == Use::Edit)))
+        Ok(ids.into_iter().any(|id| next_use(id).is_some_and(|(_, next)| *next == Use::Edit)))
+    }
+
+    /// All ids that the sender gave to the last message with the id `named` before the log index `before`.
+    fn ids_of<S: MessageSource>(&mut self, named: SentId, before: u64, source: &S) -> Result<Vec<SentId>, S::Damage> {
+        let mut found = Vec::new();
+        if self.originals_bytes >= ORIGINALS_BYTES_MAX {
+            return Ok(found);
+        }
+
+        let range = Wanted { before: Some(before), ..Wanted::default() };
+        let limit = ScanLimit { records: DISTANCE_MAX, bytes: ORIGINALS_BYTES_MAX };
+        let visit = |record: &S::Record| {
+            self.originals_bytes += RECORD_BYTES + record.bytes();
+
+            let scanned = record.scanned();
+            let message = SplitMessage::of(&scanned);
+            let ids = Vec::from_iter(message.senders_ids().map(|id| SentId::of(&message, &id)));
+            if !ids.contains(&named) {
+                return ControlFlow::Continue(());
+            }
+
+            found = ids;
+            ControlFlow::Break(())
+        };
+
+        scan_back(|wanted| source.page(wanted), range, limit, visit)?;
+        Ok(found)
     }
 
     fn cover<S: MessageSource>(&mut self, index: u64, source: &S) -> Result<(), S::Damage> {
