@@ -42,7 +42,9 @@ impl Live {
         self.heads.update(lasting(head_bytes));
         // The cast is safe: the writer refuses to append at an offset above `u32::MAX`.
         let entry = IndexEntry { index: head.index, time_ms: head.time_ms, part: head.part, offset: offset as u32 };
-        self.owners.entry(head.owner).or_default().push(entry);
+
+        // Many owners have only one record in a segment.
+        self.owners.entry(head.owner).or_insert_with(|| Vec::with_capacity(1)).push(entry);
     }
 
     pub fn summary(&self) -> SegmentSummary {

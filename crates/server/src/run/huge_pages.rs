@@ -17,11 +17,11 @@ use tracing::debug;
 /// With this variable, the allocator alone decides.
 const OVERRIDE: &str = "MIMALLOC_ALLOW_THP";
 
-/// Above this much memory, the waste is a small part of it.
-const LARGE_BYTES: u64 = 256 * 1024 * 1024;
+/// Above this much memory, the waste of about 100 MB is a small part of it. A full trash alone takes a node to half of this.
+const LARGE_BYTES: u64 = 512 * 1024 * 1024;
 
 /// Under a lower limit, the waste could get the node killed.
-const LIMIT_BYTES_MIN: u64 = 4 * LARGE_BYTES;
+const LIMIT_BYTES_MIN: u64 = 2 * LARGE_BYTES;
 
 /// A large node passes `LARGE_BYTES` early in its start, and the rest of the start should profit.
 const LOOK: Duration = Duration::from_secs(1);

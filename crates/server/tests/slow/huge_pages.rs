@@ -27,7 +27,7 @@ fn the_environment_overrules_the_size() {
 
 #[test]
 fn a_node_gets_huge_pages_when_it_has_grown() {
-    const LARGE_KIB: u64 = 256 * 1024;
+    const LARGE_KIB: u64 = 512 * 1024;
     const PROGRAM_KIB_MAX: u64 = 150 * 1024;
 
     conclave_server::run::open_files::raise();
