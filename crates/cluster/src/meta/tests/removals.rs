@@ -232,6 +232,17 @@ fn shares_even_out_while_another_shard_is_blocked() {
     assert!(site.shares()[1..].iter().all(|share| (5..=6).contains(share)), "{:?}", site.shares());
 }
 
+#[test]
+fn a_move_that_waits_for_a_dead_learner_holds_up_no_other() {
+    let mut site = SizedSite::of("-");
+    (0..2).for_each(|_| _ = site.join(None, '-', 100 * GB));
+    site.begin_moves();
+    site.kill(3);
+
+    site.settle();
+    assert!(site.plan().moves.iter().all(|planned| planned.obstacle().is_some()), "{:?}", site.plan());
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(150))]
 

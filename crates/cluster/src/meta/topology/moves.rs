@@ -126,7 +126,6 @@ impl Planner<'_> {
             return self.withdraw(shard, at, self.topology.without_move(&at.voters, &at.target, &failing));
         }
 
-        learners.iter().filter(|node| self.topology.runs(**node)).for_each(|node| self.count_copy(*node, shard, at));
         let stage = if !has_majority {
             MoveStage::Blocked(Obstacle::NoMajority)
         } else if learners.iter().any(|node| !self.topology.runs(*node)) {
@@ -134,6 +133,15 @@ impl Planner<'_> {
         } else {
             MoveStage::Begun
         };
+
+        // A blocked move keeps its space, but holds up no other.
+        for learner in learners {
+            if stage == MoveStage::Begun {
+                self.count_copy(learner, shard, at);
+            } else {
+                self.disks.reserve(learner, shard);
+            }
+        }
         self.list(shard, at.voters.clone(), at.target.clone(), self.reason_of_begun(at), stage);
     }
 
