@@ -40,6 +40,7 @@ const PLUGIN: &[Script] = embed![
     "conclave/lists.js",
     "conclave/login.js",
     "conclave/logout.js",
+    "conclave/menu.js",
     "conclave/nicks.js",
     "conclave/omemo.js",
     "conclave/reading.js",

@@ -89,11 +89,12 @@ impl Chromium {
         self.type_text(text);
     }
 
-    /// Types into whatever has the focus. A line feed is the key Enter.
+    /// Types into whatever has the focus. A line feed is the key Enter, and `\x1b` is Escape.
     pub fn type_text(&mut self, text: &str) {
         for character in text.chars() {
             let mut event = match character {
                 '\n' => json!({ "key": "Enter", "windowsVirtualKeyCode": 13, "text": "\r" }),
+                '\x1b' => json!({ "key": "Escape", "windowsVirtualKeyCode": 27 }),
                 _ => json!({ "key": character, "text": character }),
             };
 

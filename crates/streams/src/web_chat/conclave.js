@@ -5,6 +5,7 @@ import * as history from "./conclave/history.js";
 import * as lists from "./conclave/lists.js";
 import * as login from "./conclave/login.js";
 import * as logout from "./conclave/logout.js";
+import * as menu from "./conclave/menu.js";
 import * as nicks from "./conclave/nicks.js";
 import * as omemo from "./conclave/omemo.js";
 import * as reading from "./conclave/reading.js";
@@ -29,6 +30,7 @@ const SUBJECTS = [
   history,
   scrolling,
   references,
+  menu,
   search,
   omemo,
   rooms,

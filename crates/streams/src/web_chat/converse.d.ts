@@ -70,7 +70,11 @@ interface Api {
   bookmarks: { set(changes: Bookmark, ...options: unknown[]): Promise<void> };
   connection: { get(): Connection; authenticated(): boolean };
   chats: Record<"get" | "open", (jid: string, attributes: object, force: boolean) => Promise<Chat>>;
-  disco: { own: { features: { add(feature: string): void } }; supports(feature: string, jid: string): Promise<boolean> };
+  disco: {
+    own: { features: { add(feature: string): void } };
+    info(jid: string): Promise<Element>;
+    supports(feature: string, jid: string): Promise<boolean>;
+  };
   elements: { registry: { [Name in keyof Views]: { prototype: Views[Name] } } };
   rooms: { open(room: string, attributes: { roomconfig?: object } | undefined, show: boolean): Promise<Chat> };
   settings: { set(settings: object): void };
@@ -198,9 +202,15 @@ interface Placeholder extends Message {
 interface Views {
   "converse-add-muc-modal": { normalizeNode(name: string): string };
   "converse-change-password-form": { alert_message: string; onSubmit(event: Event): Promise<void> };
+  "converse-confirm-modal": Dialog;
   "converse-controlbox": View<Model | undefined>;
+  "converse-icon": { color: string; size: string; css: string; getStyles(): string };
   "converse-login-form": View;
-  "converse-message-form": View<Chat> & { onFormSubmitted(event?: Event): Promise<void> };
+  "converse-message-actions": View<Message> & {
+    onMessageEditButtonClicked(event: Event): Promise<void>;
+    onMessageQuoteButtonClicked(event: Event): void;
+  };
+  "converse-message-form": View<Chat> & { onFormSubmitted(event?: Event): Promise<void>; onKeyDown(event: KeyboardEvent): void };
   "converse-message-history": MessageHistory;
   "converse-muc": View<Chat | undefined>;
   "converse-muc-bottom-panel": View<Chat | undefined>;
@@ -213,10 +223,16 @@ interface View<Shown = unknown> extends HTMLElement {
   /** Listens until the element leaves the page. */
   listenTo(source: object, events: string, listener: () => unknown): void;
   requestUpdate(): void;
+  scheduleUpdate(): void | Promise<void>;
   shouldUpdate(): boolean;
   render(): unknown;
   firstUpdated(): void;
   updated(): void;
+}
+
+interface Dialog extends View {
+  onKeyDown: (event: KeyboardEvent) => void;
+  disconnectedCallback(): void;
 }
 
 /** The element that shows the messages of a chat. */

@@ -8,6 +8,7 @@ on_both_screens!(
     a_corrected_line_gets_reactions_and_replies,
     a_reaction_changes_neither_authors_nor_order,
     a_retracted_text_leaves_a_row_and_no_quote,
+    the_user_types_on_after_a_choice_in_the_menu,
 );
 
 /// At 390 px, Converse's own menu of a message crashes the tab.
@@ -77,6 +78,37 @@ fn a_retracted_text_leaves_a_row_and_no_quote(screen: Screen) {
     retract(&mut tab, "meant for another");
     tab.page.until("storedRecords().some((record) => record?.type === 'chat' && record.retracted && !record.is_ephemeral)");
     tab.click(INPUT);
+}
+
+fn the_user_types_on_after_a_choice_in_the_menu(screen: Screen) {
+    let team = Team::start();
+    let mut tab = team.tab_on(screen);
+    tab.say("lunch");
+
+    tab.act_on("lunch", "Edit");
+    tab.page.type_text(" at one\n");
+    tab.read("lunch at one");
+
+    tab.act_on("lunch at one", "Edit");
+    tab.page.type_text("\x1b");
+    tab.page.until(&format!("document.querySelector({INPUT:?}).value === ''"));
+    tab.page.type_text("or two\n");
+    tab.read("or two");
+    assert_eq!(tab.page.text_of(".chat-msg__text"), "lunch at one or two");
+
+    tab.act_on("or two", "Quote");
+    tab.page.type_text("fine\n");
+    tab.await_frame("&gt; or two\nfine");
+
+    retract(&mut tab, "lunch at one");
+    tab.click(".conclave-search");
+    tab.page.type_text("fine\n");
+    tab.page.sees_in("#conclave-search-hits", "fine");
+
+    // The archive has a tombstone for the line, and another for its correction.
+    let mut colleague = tab.beside("user2");
+    colleague.read("fine");
+    assert_eq!(colleague.page.text_of(HISTORY).matches("removed a message").count(), 1);
 }
 
 fn retract(tab: &mut Tab, text: &str) {

@@ -1,4 +1,4 @@
-//! A person makes a room, and learns of its end.
+//! A person makes a room, and learns of its end and its return.
 
 use serde_json::Value;
 
@@ -30,4 +30,9 @@ fn a_person_names_a_new_room(screen: Screen) {
 
     team.run("room destroy кухня");
     tab.page.sees("This groupchat no longer exists");
+
+    team.run("trash undo кухня");
+    tab.read("first in кухня");
+    tab.say("back again");
+    tab.await_frame("back again");
 }

@@ -12,7 +12,6 @@ export const PATCHES = [
   nameAuthorsAfterHiddenRows,
   unquoteRetractedLines,
   keepRetractedRows,
-  closeMenus,
 ];
 
 /**
@@ -135,18 +134,4 @@ function keepRetractedRows({ exports }) {
     retractOwnMessage.call(this, message);
     message.save({ is_ephemeral: false });
   };
-}
-
-/**
- * The menu of a message stays open after a choice, although it is out of sight. The next click on its button would close it.
- * The picker of reactions needs it open.
- */
-function closeMenus() {
-  /** @param {Event} event */
-  function close({ target }) {
-    const menu = target instanceof Element && target.closest(".chat-msg__action:not(.chat-msg__action-reaction)")?.closest("converse-dropdown");
-    if (menu) /** @type {Element & { hide(): void }} */ (menu).hide();
-  }
-
-  document.addEventListener("click", close, { capture: true });
 }

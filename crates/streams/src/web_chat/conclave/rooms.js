@@ -7,7 +7,19 @@ const JOIN_PAUSES_SECONDS = [0, 1, 2, 4, 8, 16, 32];
 
 const BOOKMARKS = "urn:xmpp:bookmarks:1";
 
-export const PATCHES = [subscribeToBookmarks, joinBookmarkedRooms, keepEventHandlers, openLinkedRoom, keepLettersOfNewRooms, keepNewRooms, noticeDestruction];
+/** How often the page asks whether a destroyed room is back. */
+const RETURN_LOOK_MS = 5000;
+
+export const PATCHES = [
+  subscribeToBookmarks,
+  joinBookmarkedRooms,
+  keepEventHandlers,
+  openLinkedRoom,
+  keepLettersOfNewRooms,
+  keepNewRooms,
+  noticeDestruction,
+  noticeReturn,
+];
 
 /**
  * Converse asks for the events of XEP-0048, but parses only those of XEP-0402. A group's new room would wait for the next login.
@@ -115,4 +127,21 @@ function noticeDestruction({ exports }) {
     this.save({ moved_jid: destroy.getAttribute("jid"), destroyed_reason: destroy.querySelector("reason")?.textContent });
     this.session?.save({ connection_status: converse.ROOMSTATUS.DESTROYED });
   };
+}
+
+/**
+ * An admin can bring a room back from the trash, which tells nobody. Only the room in sight is asked, and a join would create it.
+ * @param {Client} client
+ */
+function noticeReturn({ api, state }) {
+  /** @param {Chat} chat */
+  const isAwaited = (chat) => chat.session?.get("connection_status") === converse.ROOMSTATUS.DESTROYED && !chat.isHidden?.();
+
+  /** @param {Chat} room */
+  async function look(room) {
+    const info = await api.disco.info(String(room.get("jid"))).catch(() => undefined);
+    if (info && isAwaited(room)) room.rejoin?.();
+  }
+
+  setInterval(() => api.connection.authenticated() && state.chatboxes.filter(isAwaited).forEach(look), RETURN_LOOK_MS);
 }

@@ -1,7 +1,7 @@
 // Shows a window of a chat's messages, and holds the reader's place in it.
 // Converse's own window counts from the oldest message, so it jumps whenever an archive adds some.
 
-import { isDangling } from "./common.js";
+import { isDangling, sleep } from "./common.js";
 
 /** How many rows a chat shows until its reader scrolls. Each costs some milliseconds. */
 const WINDOW_ROWS = 100;
@@ -9,7 +9,10 @@ const WINDOW_ROWS = 100;
 /** By how many rows the window grows when the reader comes near its edge. */
 const STEP_ROWS = 30;
 
-export const PATCHES = [renderWindow];
+/** The shortest time between two changes of the rows. Each makes the browser lay out the whole window. */
+const RENDER_PAUSE_SECONDS = 0.15;
+
+export const PATCHES = [renderWindow, renderBurstsTogether, colourIconsByStyle];
 
 /** @param {Client} client */
 function renderWindow({ api }) {
@@ -23,6 +26,39 @@ function renderWindow({ api }) {
 
   prototype.firstUpdated = function () {
     new Reader(this).watch();
+  };
+}
+
+/**
+ * Converse renders and measures the window for each message. A busy room would freeze the tab.
+ * @param {Client} client
+ */
+function renderBurstsTogether({ api }) {
+  const { prototype } = api.elements.registry["converse-message-history"];
+  const { scheduleUpdate } = prototype;
+
+  /** @type {WeakMap<MessageHistory, Promise<unknown>>} */
+  const pauses = new WeakMap();
+
+  prototype.scheduleUpdate = async function () {
+    await pauses.get(this);
+    pauses.set(this, sleep(RENDER_PAUSE_SECONDS));
+    scheduleUpdate.call(this);
+  };
+}
+
+/**
+ * Each icon of a new row would make the browser compute the styles of the page, to learn its colour.
+ * @param {Client} client
+ */
+function colourIconsByStyle({ api }) {
+  const { prototype } = api.elements.registry["converse-icon"];
+  const { getStyles } = prototype;
+
+  prototype.getStyles = function () {
+    const { color, size, css } = this;
+    const fill = color.replace(/^var\((--[\w-]+)\)$/, "var($1, var(--secondary-color))");
+    return `${fill && `fill: ${fill};`} ${getStyles.call({ color: "", size, css })}`;
   };
 }
 
@@ -152,7 +188,20 @@ function rowsOf(chat) {
   /** @param {Message} [message] */
   const isRemoved = (message) => message?.get("moderated") === "retracted";
 
-  const shown = chat.messages.filter((message) => !isDangling(message));
+  // An archive has a tombstone for each correction of a retracted line too.
+  const retractions = new Set();
+
+  /** @param {Message} message */
+  function isRepeated(message) {
+    if (!message.get("retraction_id")) return false;
+
+    const retraction = `${message.get("from")} ${message.get("retraction_id")}`;
+    const isKnown = retractions.has(retraction);
+    retractions.add(retraction);
+    return isKnown;
+  }
+
+  const shown = chat.messages.filter((message) => !isDangling(message) && !isRepeated(message));
   return shown.filter((message, at) => !(isRemoved(message) && isRemoved(shown[at - 1])));
 }
 
