@@ -171,6 +171,8 @@ interface Chat extends Model {
 }
 
 interface Room extends Chat {
+  createInfoMessageFromPresence(code: string, presence: { from: string; nick: string; is_self: boolean }): void;
+  createMessage(attributes: object): Promise<Message>;
   join(nick?: string, password?: string): Promise<void>;
   onPresence(presence: Element): void;
   onErrorPresence(presence: Element): void;

@@ -22,6 +22,9 @@ fn a_namesake_joins_and_follows_each_new_name() {
     namesake.until("from='hall@conference.localhost/Ann Ray'");
     tab.say("married");
 
+    namesake.send("<presence to='hall@conference.localhost/Annie'/>");
+    tab.page.sees("Ann Lee is now called Annie");
+
     tab.reload_after(|| {
         team.run("session end user");
         rename(&team, "user", "Ann Fox");

@@ -1,6 +1,6 @@
-// Makes Converse use the nicks that groups give.
+// Makes Converse use the nicks that groups give, and tell of new ones.
 
-export const PATCHES = [followBookmarkedNicks, fallBackToLoginName];
+export const PATCHES = [followBookmarkedNicks, fallBackToLoginName, tellOfNewNicks];
 
 /**
  * Converse keeps the nick with which it first joined, and writes it into the bookmark at each join. That would undo a new name.
@@ -48,5 +48,21 @@ function fallBackToLoginName({ exports }) {
 
     if (taken === usual || /-\d+$/.test(taken)) onNicknameClash?.call(this, presence);
     else this.join(usual);
+  };
+}
+
+/**
+ * When somebody else takes a new nick, Converse says "Your nickname has been changed to %1$s".
+ * @param {Client} client
+ */
+function tellOfNewNicks({ exports }) {
+  const { prototype } = exports.MUC;
+  const { createInfoMessageFromPresence } = prototype;
+
+  prototype.createInfoMessageFromPresence = function (code, presence) {
+    if (code !== "303" || presence.is_self) return createInfoMessageFromPresence.call(this, code, presence);
+
+    const former = converse.env.Strophe.getResourceFromJid(presence.from);
+    this.createMessage({ type: "info", is_ephemeral: true, message: `${former} is now called ${presence.nick}` });
   };
 }

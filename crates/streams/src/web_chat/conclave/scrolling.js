@@ -195,7 +195,7 @@ function rowsOf(chat) {
   function isRepeated(message) {
     if (!message.get("retraction_id")) return false;
 
-    const retraction = `${message.get("from")} ${message.get("retraction_id")}`;
+    const retraction = ["sender", "occupant_id", "retraction_id"].map((name) => message.get(name)).join(" ");
     const isKnown = retractions.has(retraction);
     retractions.add(retraction);
     return isKnown;
