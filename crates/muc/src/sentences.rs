@@ -1,4 +1,5 @@
-//! Changes of rooms in the words of the audit trail and the console. No sentence has a password, a message or a reason.
+//! Changes of rooms in the words of the audit trail and the console. No sentence has a password, a message, a description or a
+//! reason, because a row outlasts their erasure.
 
 use conclave_xmpp::{BareJid, Field};
 
@@ -7,7 +8,7 @@ use crate::change::Item;
 use crate::config::{RoomConfig, short_name};
 use crate::role::Role;
 
-/// The most characters of one option's value. A description could fill a row of the audit trail.
+/// The most characters of one option's value. A list could fill a row of the audit trail.
 const VALUE_CHARS_MAX: usize = 80;
 
 /// As in `membersonly=1, roomname="The garden", roomsecret`.
@@ -17,7 +18,7 @@ pub fn options<'a>(options: impl IntoIterator<Item = (&'a String, &'a Vec<String
 }
 
 fn option(name: &str, value: &str) -> String {
-    if name == "roomsecret" {
+    if matches!(name, "roomsecret" | "roomdesc") {
         return name.to_owned();
     }
 
@@ -60,9 +61,11 @@ pub(crate) fn moderation(room: &BareJid, items: &[Item]) -> String {
 
 #[test]
 fn options_show_no_password_and_no_long_text() {
-    let pairs = [("muc#roomconfig_membersonly", "1"), ("roomdesc", &"ä".repeat(81)), ("roomname", ""), ("roomsecret", "key")];
+    let long = "ä".repeat(81);
+    let pairs =
+        [("muc#roomconfig_membersonly", "1"), ("roomname", &long), ("lang", ""), ("roomdesc", "tea"), ("roomsecret", "key")];
     let pairs = pairs.map(|(name, value)| (name.to_owned(), vec![value.to_owned()]));
 
-    let expected = format!("membersonly=1, roomdesc=\"{}…\", roomname=\"\", roomsecret", "ä".repeat(80));
+    let expected = format!("membersonly=1, roomname=\"{}…\", lang=\"\", roomdesc, roomsecret", "ä".repeat(80));
     assert_eq!(options(pairs.iter().map(|(name, values)| (name, values))), expected);
 }
