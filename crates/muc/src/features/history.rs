@@ -123,6 +123,18 @@ pub(crate) fn forget(existing: &mut RoomState, is_gone: impl Fn(&GroupchatMessag
     }
 }
 
+/// Call this before a retraction shortens the history. A message beyond the room's limit would otherwise move up, although the
+/// archive still hides it. That has its copy if the limit is raised.
+pub(crate) fn keep_hidden_out(existing: &mut RoomState) {
+    let config = &existing.config;
+    if !config.limits_erase || !config.archiving || config.archive_messages == 0 {
+        return;
+    }
+
+    let last = last_hidden(existing, Retention { since: None, messages_max: Some(config.archive_messages.into()) });
+    forget(existing, |message| place_of(&message.stanza_id).is_some_and(|index| index <= last));
+}
+
 /// The log index of the newest history message that `retention` keeps from newcomers; 0 if there is none.
 pub(crate) fn last_hidden(existing: &RoomState, retention: Retention) -> u64 {
     let history = &existing.history;

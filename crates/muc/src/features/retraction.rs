@@ -263,6 +263,7 @@ pub(crate) fn forget(existing: &mut RoomState, id: &str, revisions: &[Retracted]
 fn forget_copies(existing: &mut RoomState, id: &str, revisions: &[Retracted]) {
     let is_gone =
         |message: &GroupchatMessage| message.stanza_id == id || revisions.iter().any(|gone| gone.stanza_id == message.stanza_id);
+    history::keep_hidden_out(existing);
     history::forget(existing, is_gone);
     existing.subject.take_if(|subject| is_gone(&subject.message));
 }

@@ -337,3 +337,16 @@ fn a_second_replace_corrects_no_retracted_message() {
         assert!(sent.contains("<bad-request") && !sent.contains("bob <"), "{sent}");
     }
 }
+
+#[test]
+fn a_retraction_brings_no_message_beyond_the_limit_into_the_history() {
+    let mut stage = Stage::opened();
+    for body in ["hidden", "shown"] {
+        stage.play(&format!("owner: <message to='r@c' type='groupchat'><body>{body}</body></message>"));
+    }
+    let shown = stage.kept[1].message.stanza_id.clone();
+    stage.play(&configure(&[("muc#roomconfig_archivemessages", "1")]));
+
+    assert!(stage.play(&moderate("owner", &shown)).contains("type='result'"));
+    assert!(!stage.play(&join("bob", "Bob")).contains("hidden"));
+}
