@@ -36,7 +36,10 @@ impl Site {
         self.check_export()?;
         self.check_backup()?;
 
-        self.fates.model.kept(HolderKind::Account).into_iter().try_for_each(|account| self.fetch(account))?;
+        // A delivery is logged with the next entry of its shard. Without the second round, the coming kills could undo it.
+        for _ in 0..2 {
+            self.fates.model.kept(HolderKind::Account).into_iter().try_for_each(|account| self.fetch(account))?;
+        }
         self.check_whole_directories()
     }
 

@@ -10,8 +10,11 @@ use crate::arena::operator::oracle::OUTAGE_MAX;
 use crate::arena::operator::site::Site;
 use crate::arena::operator::{Finding, Violation};
 
-/// The time that a decision gets to reach all readers and disks.
+/// The time that a decision gets to reach all readers.
 const EFFECT_MAX: Duration = Duration::from_secs(10);
+
+/// After a start, a replica first expires its archive at the first tick after ten seconds. An idle one ticks every ten seconds.
+const EXPIRY_MAX: Duration = Duration::from_secs(25);
 
 /// An item that a source has although it must not, or the reverse.
 pub struct Breach {
@@ -68,6 +71,7 @@ impl Site {
         mut look: impl FnMut(&mut Site) -> Result<Vec<Breach>, String>,
     ) -> Result<(), Finding> {
         let start = Instant::now();
+        let patience = if source == Source::Disk { EXPIRY_MAX } else { EFFECT_MAX };
         let mut first_read = None;
         loop {
             self.check_lives()?;
@@ -78,7 +82,7 @@ impl Site {
                 Err(why) => self.note(&why),
                 Ok(found) => {
                     // The copy that lacks an item has claimed success, so a better one does not excuse it.
-                    let is_late = began - *first_read.get_or_insert(began) > EFFECT_MAX;
+                    let is_late = began - *first_read.get_or_insert(began) > patience;
                     let is_final = |breach: &Breach| is_late || breach.is_omission();
                     let (lasting, pending): (Vec<Breach>, Vec<Breach>) = found.into_iter().partition(is_final);
 
