@@ -37,9 +37,11 @@ fn missed_lines_come_back_even_after_a_reload(screen: Screen) {
 pub fn scroll_to(tab: &mut Tab, goal: u32, direction: i32) -> BTreeSet<u32> {
     let mut seen = BTreeSet::new();
     within(STEP_LIMIT, "the last line", || {
-        // A person waits for a spinner.
-        tab.page.until(&format!("!sight.middleOf(one('{HISTORY} converse-mam-placeholder') ?? document.head)"));
-        seen.extend(tab.page.text_of(".chat-msg__text").split(' ').filter_map(|word| word.parse::<u32>().ok()));
+        // A person waits for a spinner. The last scroll may still be under way, so one look takes in both.
+        let spinner = format!("sight.middleOf(one('{HISTORY} converse-mam-placeholder') ?? document.head)");
+        let text = tab.page.eval(&format!("{spinner} ? null : sight.text('.chat-msg__text')"));
+
+        seen.extend(text.as_str()?.split(' ').filter_map(|word| word.parse::<u32>().ok()));
         tab.page.scroll(HISTORY, direction * SCROLL_PIXELS);
         seen.contains(&goal).then_some(())
     });
