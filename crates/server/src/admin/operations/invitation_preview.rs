@@ -333,6 +333,6 @@ pub(crate) fn calls() -> Vec<Call> {
             .gives(json!({"rows": [row], "warnings": []}))
             .restricts("csv", ApiRight::Groups)
             .restricts("csv", ApiRight::Names)
-            .fails(&[422]),
+            .fails(&[404, 422]),
     ]
 }

@@ -104,6 +104,16 @@ fn every_wrong_field_is_named_with_its_place() {
 }
 
 #[test]
+fn an_object_with_fixed_names_is_checked_field_by_field() {
+    let body = json!({"csv": "login", "columns": {"login": null, "status": {}, "colour": "red"}});
+    let problem = arguments(call("preview_invitations"), Vec::new(), Vec::new(), Some(body)).err().unwrap();
+
+    assert!(problem.detail.contains("#/columns/status must be an array"), "{}", problem.detail);
+    assert!(problem.detail.contains("#/columns/colour is an unknown field"), "{}", problem.detail);
+    assert!(!problem.detail.contains("#/columns/login"), "{}", problem.detail);
+}
+
+#[test]
 fn options_are_texts_for_the_form() {
     let set = call("set_room_options");
     let options = json!({"a": true, "b": false, "c": 50, "d": "x", "e": ["x", "y"], "f": []});

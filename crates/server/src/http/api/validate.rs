@@ -56,7 +56,7 @@ fn check_body(call: &Call, body: &Value, values: &mut CallArgs) -> Vec<Wrong> {
             None => valid(&at, Err("is missing".to_owned())),
             Some(Value::Object(entries)) if type_of(schema) == "object" => {
                 let entry = |(name, value): (&String, &Value)| {
-                    let checked = check_text(&schema["propertyNames"], name).and(check(&schema["additionalProperties"], value));
+                    let checked = check_entry(schema, name, value);
                     Some((name.clone(), valid(&format!("{at}/{}", escaped(name)), checked)?))
                 };
                 Some(entries.iter().filter_map(entry).collect())
@@ -76,6 +76,19 @@ fn check_body(call: &Call, body: &Value, values: &mut CallArgs) -> Vec<Wrong> {
     let detail = format!("is an unknown field; valid fields are {}", names(call, CallPart::Body));
     wrong.extend(unknown.take(WRONG_MAX).map(|name| Wrong::body(&format!("/{}", escaped(name)), &detail)));
     wrong
+}
+
+/// Validates one entry of an object that has this `schema`. Its names are either fixed, or free like those of a room's options.
+fn check_entry(schema: &Value, name: &str, value: &Value) -> Result<Value, String> {
+    let Some(properties) = schema["properties"].as_object() else {
+        return check_text(&schema["propertyNames"], name).and(check(&schema["additionalProperties"], value));
+    };
+
+    match properties.get(name) {
+        Some(_) if value.is_null() => Ok(Value::Null),
+        Some(property) => check(property, value),
+        None => Err(format!("is an unknown field; valid fields are {}", Vec::from_iter(properties.keys().cloned()).join(", "))),
+    }
 }
 
 /// Validates a JSON value other than an object against `schema`. Returns the value in the form that admin requests use.
