@@ -13,6 +13,11 @@ pub const FLOOD: [(&str, &str); 1] = [("CONCLAVE_SESSION_STANZAS_PER_SECOND", "0
 /// Less than half of a screen, so that a jump shows.
 const SCROLL_PIXELS: i32 = 200;
 
+/// Whether any placeholder of a history is on the screen.
+const SHOWS_GAP: &str = "(history) => [...history.querySelectorAll('converse-mam-placeholder')]
+    .map((gap) => gap.getBoundingClientRect())
+    .some(({ top, bottom }) => bottom >= 0 && top <= innerHeight)";
+
 on_both_screens!(missed_lines_come_back_even_after_a_reload);
 
 fn missed_lines_come_back_even_after_a_reload(screen: Screen) {
@@ -38,8 +43,7 @@ pub fn scroll_to(tab: &mut Tab, goal: u32, direction: i32) -> BTreeSet<u32> {
     let mut seen = BTreeSet::new();
     within(STEP_LIMIT, "the last line", || {
         // A person waits for a spinner. The last scroll may still be under way, so one look takes in both.
-        let spinner = format!("sight.middleOf(one('{HISTORY} converse-mam-placeholder') ?? document.head)");
-        let text = tab.page.eval(&format!("{spinner} ? null : sight.text('.chat-msg__text')"));
+        let text = tab.page.eval(&format!("({SHOWS_GAP})(one('{HISTORY}')) ? null : sight.text('.chat-msg__text')"));
 
         seen.extend(text.as_str()?.split(' ').filter_map(|word| word.parse::<u32>().ok()));
         tab.page.scroll(HISTORY, direction * SCROLL_PIXELS);
