@@ -23,6 +23,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "jid",
             "jiff",
             "pbkdf2",
+            "percent-encoding",
             "quick-xml",
             "rpds",
             "sha1",

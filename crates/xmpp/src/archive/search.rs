@@ -1,5 +1,9 @@
 //! Matches the text of archived messages. A search reads up to 100,000 of them, so it builds no elements.
 
+use std::borrow::Cow;
+
+use percent_encoding::percent_decode_str;
+
 use super::folding::searchable;
 use crate::content::{Payload, body_without_quote, is_ciphertext};
 use crate::start_tags::{RawElement, elements};
@@ -50,12 +54,14 @@ impl Words {
         }
 
         let has_phrase = self.0.iter().any(|word| word.contains(' '));
-        let compared = |payload: RawElement| {
-            let text = searchable(&if payload.name() == "body" { body_without_quote(&payload, content) } else { payload.text() });
-            if has_phrase { single_spaced(text) } else { text }
-        };
+        let compared = |text: Cow<str>| if has_phrase { single_spaced(searchable(&text)) } else { searchable(&text) };
 
-        let texts: Vec<String> = elements(content).filter(is_text).map(compared).collect();
+        let texts: Vec<String> = elements(content)
+            .filter(is_text)
+            .map(|payload| written(&payload, content))
+            .flat_map(readings)
+            .map(compared)
+            .collect();
         let has_all = self.0.iter().all(|word| texts.iter().any(|text| text.contains(word)));
         has_all && !elements(content).any(|payload| makes_body_a_fallback(&payload))
     }
@@ -70,8 +76,20 @@ pub fn contains_phrase(content: &Fragment, phrase: &str) -> bool {
             let json = payload.text();
             has_it(&json) || (json.contains('\\') && has_it(&unescaped(&json)))
         }
-        _ => is_text(&payload) && has_it(&payload.text()),
+        _ => is_text(&payload) && readings(payload.text()).any(|text| has_it(&text)),
     })
+}
+
+/// What the author has written in a body or a subject of `content`.
+fn written<'a>(payload: &RawElement<'a>, content: &'a str) -> Cow<'a, str> {
+    if payload.name() == "body" { body_without_quote(payload, content) } else { payload.text() }
+}
+
+/// The text, and the same with its links decoded. Clients show a shared file by the name in its link.
+fn readings(text: Cow<'_, str>) -> impl Iterator<Item = Cow<'_, str>> {
+    let has_encoded_link = text.contains('%') && text.contains("://");
+    let decoded = has_encoded_link.then(|| percent_decode_str(&text).decode_utf8_lossy().into_owned().into());
+    [text].into_iter().chain(decoded)
 }
 
 /// A phrase may span the end of a line.
@@ -148,6 +166,8 @@ mod tests {
             ("is \"green  TEA\" \"\"", "The green\ntea is ready"),
             ("„green tea“", "green tea"),
             ("encrypted", "not encrypted"),
+            ("\"übersicht mai\"", "https://h/1/%C3%9Cbersicht%20Mai.pdf"),
+            ("%20mai", "https://h/1/%C3%9Cbersicht%20Mai.pdf"),
         ] {
             assert!(finds(words, &format!("<body>{body}</body>")), "{words}");
         }
