@@ -292,6 +292,8 @@ pub struct Said {
     pub feed_only: bool,
     /// Whether the stanza id of a message that is not `historic` names the previous line. Since feature level 21.
     pub unstored_id: bool,
+    /// Whether the room archives nothing at present, so that the stanza id names the last archived line. Since feature level 22.
+    pub is_archive_paused: bool,
 }
 
 /// A moderator retracts a message.
@@ -339,6 +341,15 @@ pub struct Configuration {
     /// The affiliation changes that result from the owner and admin lists in the configuration form. They are applied before the
     /// configuration. Since feature level 4.
     pub ranks: Option<Moderation>,
+    /// Whether the occupants who come to see real JIDs get each other's presences again. Since feature level 22.
+    pub resends_presences: bool,
+}
+
+impl Configuration {
+    /// The change to `config`, without consequences for the occupants.
+    pub fn of(config: Box<RoomConfig>) -> Configuration {
+        Configuration { config, removed: Vec::new(), roles: Vec::new(), ranks: None, resends_presences: false }
+    }
 }
 
 /// The destruction of a room (§10.9).

@@ -8,7 +8,6 @@ use conclave_xmpp::{
 use crate::affiliation::Affiliation;
 use crate::change::Private;
 use crate::effect::{GroupchatMessage, Shown, View, What};
-use crate::features::subject;
 use crate::features::versions::NamedVersions;
 use crate::role::Role;
 use crate::status::StatusCode;
@@ -239,7 +238,7 @@ pub(crate) fn is_senders_stamp(stanza: &MessageStanza, payload: &Element) -> boo
     payload.is("delay", ns::DELAY)
         && payload.attribute("stamp").and_then(Timestamp::parse).is_some()
         && payload.attribute("from").is_some_and(|from| Jid::parse_lenient(from.trim()).is_ok_and(|from| !is_the_rooms(from)))
-        && !subject::is_subject(stanza)
+        && !stanza.is_subject()
 }
 
 fn is_stanza_id(payload: &Element) -> bool {

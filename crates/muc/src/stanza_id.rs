@@ -6,6 +6,7 @@
 //! | 2, 3 | The index (16), and a keyed hash of index and time (8) |
 //! | 4 | The index (16), and three keyed hashes: of index and time (4), of the sender (6), of all digits before (6, the *seal*) |
 //! | 21 | In a line that is not archived, the end of the previous line's id replaces the hash of index and time |
+//! | 22 | While the room archives nothing, the end of the last archived line's id does |
 //!
 //! From an id of level 4 alone, the room can verify that it issued the id and who sent the message. It need not read the archive.
 
@@ -48,11 +49,25 @@ impl RoomState {
 
     /// The stanza id for a line that is not archived. A client may mark it as read, and a count then stops at the previous line.
     pub(crate) fn unstored_id(&self, entry: &Entry, sender: &str) -> Option<CompactString> {
-        let previous = &self.history.iter().last()?.stanza_id;
-        let end = previous.get(previous.len().checked_sub(SENDER_AT - SALT_AT)?..)?;
-        end.bytes().all(|digit| digit.is_ascii_hexdigit()).then_some(())?;
+        self.id_naming(end_of(&self.history.iter().last()?.stanza_id)?, entry, sender)
+    }
 
-        let salted = filled(String::with_capacity(DIGITS), &entry.index.to_be_bytes(), SALT_AT) + end;
+    /// The same while the room archives nothing. The history goes on, so each line passes the name on to the next.
+    pub(crate) fn id_in_pause(&self, entry: &Entry, sender: &str) -> Option<CompactString> {
+        let previous = self.history.iter().last()?;
+        let id = previous.stanza_id.as_str();
+
+        let time = previous.time.0.to_compact_string();
+        let salted = extended(self.hash_key(), id.get(..SALT_AT)?.into(), &time, SENDER_AT);
+        let names_another = self.has_sealed(id) && !id.starts_with(&salted);
+
+        self.id_naming(if names_another { &id[SALT_AT..SENDER_AT] } else { end_of(id)? }, entry, sender)
+    }
+
+    fn id_naming(&self, name: &str, entry: &Entry, sender: &str) -> Option<CompactString> {
+        name.bytes().all(|digit| digit.is_ascii_hexdigit()).then_some(())?;
+
+        let salted = filled(String::with_capacity(DIGITS), &entry.index.to_be_bytes(), SALT_AT) + name;
         let signed = extended(self.hash_key(), salted, sender, SEAL_AT);
         Some(extended(self.hash_key(), signed, "", DIGITS).into())
     }
@@ -72,6 +87,11 @@ impl RoomState {
     fn hash_key(&self) -> &HashKey {
         self.derived.prepared_key.get_or_init(|| Arc::new(HashKey::new(&self.occupant_key)))
     }
+}
+
+/// The digits by which the id of a later line names this one.
+fn end_of(id: &str) -> Option<&str> {
+    id.get(id.len().checked_sub(SENDER_AT - SALT_AT)?..)
 }
 
 /// Extends `id` to `length` with a keyed hash of `id` and `with`.

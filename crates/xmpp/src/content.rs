@@ -58,7 +58,7 @@ pub enum ContentKind {
     Marker,
     /// It confirms a delivery (XEP-0184).
     Receipt,
-    /// It has a body or ciphertext.
+    /// It has a body, ciphertext or a shared file.
     Text,
     /// It sets the subject.
     Subject,
@@ -149,7 +149,7 @@ fn kind_of(payload: &impl Payload) -> Option<ContentKind> {
     let referring = |kind| payload.has_id().then_some(kind);
 
     match (payload.name(), payload.namespace()) {
-        ("body", ns::CLIENT) => Some(ContentKind::Text),
+        ("body", ns::CLIENT) | ("file-sharing", ns::FILE_SHARING) => Some(ContentKind::Text),
         ("subject", ns::CLIENT) => Some(ContentKind::Subject),
         ("reactions", ns::REACTIONS) => referring(ContentKind::Reaction),
         ("replace", ns::CORRECT) => referring(ContentKind::Correction),

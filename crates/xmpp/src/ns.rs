@@ -209,6 +209,8 @@ namespaces! {
     ROOM_ACTIVITY = "urn:xmpp:rai:0";
     /// XEP-0444 reactions.
     REACTIONS = "urn:xmpp:reactions:0";
+    /// XEP-0447 shared files.
+    FILE_SHARING = "urn:xmpp:sfs:0";
     /// XEP-0490 read markers.
     MDS = "urn:xmpp:mds:displayed:0";
     /// XEP-0033 extended addresses.

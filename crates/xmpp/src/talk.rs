@@ -21,6 +21,12 @@ impl Message {
         self.payloads.iter().any(is_text)
     }
 
+    /// Whether a room's message sets the subject: it has a `<subject/>`, but no `<body/>` and no `<thread/>` (XEP-0045 §8.1).
+    pub fn is_subject(&self) -> bool {
+        let has = |name| self.payloads.iter().any(|payload| payload.is(name, ns::CLIENT));
+        has("subject") && !has("body") && !has("thread")
+    }
+
     /// Whether the message has content that the server cannot read.
     pub fn is_encrypted(&self) -> bool {
         self.payloads.iter().any(is_ciphertext)

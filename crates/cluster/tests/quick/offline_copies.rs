@@ -107,14 +107,13 @@ fn what_changes_during_a_pause_decides_the_next_copy() {
         bench.commit_all().concat()
     };
     type Act = fn(&mut Bench) -> String;
-    let changes: [(&str, Act); 8] = [
+    let changes: [(&str, Act); 7] = [
         ("a retraction", retraction),
         ("a ban", |bench| ask(bench, "ann", admin([item("bob@h", "outcast")]))),
         ("a removal", |bench| ask(bench, "ann", admin([item("bob@h", "none")]))),
         ("a ban of the service", ban_of_the_service),
         ("a password", |bench| ask(bench, "ann", configure("muc#roomconfig_roomsecret", "hush"))),
         ("guarded joins", guarded_joins),
-        ("a join", |bench| ask(bench, "bob", join("bob"))),
         ("the end of the wish", |bench| register(bench, "bob", Some("0"))),
     ];
 
@@ -124,6 +123,13 @@ fn what_changes_during_a_pause_decides_the_next_copy() {
         assert!(!change(&mut bench).contains("type='error'"), "{name}");
         assert_eq!(tick(&mut bench, PAUSE_MS), [""; 0], "{name}");
     }
+}
+
+#[test]
+fn a_seat_of_another_device_does_not_end_the_copies() {
+    let mut bench = wished();
+    ask(&mut bench, "bob", join("bob"));
+    assert_eq!(talk(&mut bench, say("one")), ["bob@h from r@c/Ann: one"]);
 }
 
 #[test]

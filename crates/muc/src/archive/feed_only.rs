@@ -8,7 +8,6 @@ use conclave_xmpp::content::retracted_id;
 use conclave_xmpp::{Feature, Fragment, Head, Message, MessageKind, ns, stanza_text};
 
 use crate::change::Change;
-use crate::features::subject;
 
 /// The ids of rooms' archives are log indexes, which never get this high.
 const FEED_ONLY: u64 = 1 << 62;
@@ -65,7 +64,7 @@ pub(super) fn is_archived_despite_hint(content: &str) -> bool {
 
     let payloads = stanza_text::elements(content.as_bytes()).unwrap_or_default();
     let message = Message { head: Head::default(), kind: MessageKind::Groupchat, payloads };
-    !subject::is_subject(&message) && message.payloads.iter().all(|payload| retracted_id(payload).is_none())
+    !message.is_subject() && message.payloads.iter().all(|payload| retracted_id(payload).is_none())
 }
 
 fn forbids_storing(content: &Fragment) -> bool {

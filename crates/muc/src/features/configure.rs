@@ -151,7 +151,10 @@ fn with_consequences(room: &Room, config: RoomConfig, ranks: Option<Moderation>,
     let removed: Vec<Nick> = excluded.collect();
     let roles = existing.into_iter().flat_map(|existing| voices(existing, &config).chain(guests::roles(existing, &config)));
     let roles = roles.filter(|(nick, _)| !removed.contains(nick)).collect();
-    Configuration { config: Box::new(config), removed, roles, ranks }
+
+    let shows_jids = config.non_anonymous && existing.is_some_and(|existing| !existing.config.non_anonymous);
+    let resends_presences = shows_jids && context.service.has(Feature::ResentPresences);
+    Configuration { config: Box::new(config), removed, roles, ranks, resends_presences }
 }
 
 /// Checks that `owner` may make the room persistent or public; the service can restrict each to its admins. A room that is
@@ -195,7 +198,7 @@ fn cancelled(iq: &RoomIq) -> Outcome {
 }
 
 /// Applies a new configuration. The effects come in this order: affiliation changes, removals of occupants, changes in occupants'
-/// visibility, role changes, the owner's IQ result, status codes for everybody.
+/// visibility, role changes, the owner's IQ result, status codes for everybody, presences with real JIDs.
 pub(crate) fn apply(room: &mut Room, configuration: &Configuration, entry: &Entry) -> Vec<Effect> {
     let config = configuration.config.as_ref();
     let jid = room.jid().clone();
@@ -217,7 +220,10 @@ pub(crate) fn apply(room: &mut Room, configuration: &Configuration, entry: &Entr
     effects.extend(result);
     let codes = codes(&old, config);
     if !codes.is_empty() {
-        effects.push(Effect::Send { to: Audience::Everyone, what: What::Codes { room: jid, codes } });
+        effects.push(Effect::Send { to: Audience::Everyone, what: What::Codes { room: jid.clone(), codes } });
+    }
+    if configuration.resends_presences {
+        effects.extend(presence::with_real_jids(&jid, existing));
     }
     room.end_if_empty();
     effects

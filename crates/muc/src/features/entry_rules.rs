@@ -50,8 +50,7 @@ impl Room {
         // The configuration stays the same. Its removals have status 322, as if an owner had closed the room.
         let removed: Vec<Nick> = members_only::excluded(existing, &existing.config, service).take(REMOVED_MAX).collect();
         let config = || Box::new((*existing.config).clone());
-        (!removed.is_empty())
-            .then(|| Change::Configure(Configuration { config: config(), removed, roles: Vec::new(), ranks: None }))
+        (!removed.is_empty()).then(|| Change::Configure(Configuration { removed, ..Configuration::of(config()) }))
     }
 }
 

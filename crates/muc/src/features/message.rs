@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use conclave_xmpp::stanza::ID_BYTES_MAX;
-use conclave_xmpp::{Condition, Element, Fragment, Limit, Message as MessageStanza, Nick, StanzaName, StanzaWriter, ns};
+use conclave_xmpp::{Condition, Element, Feature, Fragment, Limit, Message as MessageStanza, Nick, StanzaName, StanzaWriter, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Entry, Said};
@@ -27,7 +27,7 @@ pub(crate) fn decide(sent: &RoomMessage) -> Result<Outcome, Refusal> {
     check_size(&said.content, context)?;
     stanza.payloads.iter().filter_map(message_id).try_for_each(|id| ID.check(id))?;
     retraction::check_not_forged(stanza)?;
-    if subject::is_subject(stanza) {
+    if stanza.is_subject() {
         return subject::decide(existing, occupant, stanza, said);
     }
     let may_speak = check_voice(existing, occupant);
@@ -91,6 +91,9 @@ pub(crate) fn said(existing: &RoomState, occupant: &Occupant, stanza: &MessageSt
         names_session: true,
         feed_only: false,
         unstored_id: stanza.is_talk() && !is_historic(stanza),
+        is_archive_paused: !existing.config.archiving
+            && existing.archive.is_some()
+            && context.service.has(Feature::PausedArchiveIds),
         slowed: None,
     }
 }
@@ -104,12 +107,14 @@ fn is_signal(stanza: &MessageStanza) -> bool {
     !stanza.is_talk() && stanza.payloads.iter().any(is_signal)
 }
 
-/// Whether the room stores the message: it has a body, encrypted content, a chat marker or a `store` hint. A hint against storing
-/// overrides all of these (XEP-0334).
+/// Whether the room stores the message: it has a body, encrypted content, a file, a chat marker, a reaction or a `store` hint. A
+/// hint against storing overrides all of these (XEP-0334).
 fn is_historic(stanza: &MessageStanza) -> bool {
     let has = |name, namespace| stanza.payloads.iter().any(|payload| payload.is(name, namespace));
     let kept = has("body", ns::CLIENT)
         || stanza.is_encrypted()
+        || has("file-sharing", ns::FILE_SHARING)
+        || has("reactions", ns::REACTIONS)
         || has("store", ns::HINTS)
         || stanza.payloads.iter().any(|payload| payload.namespace() == ns::CHAT_MARKERS);
     kept && !has("no-store", ns::HINTS) && !has("no-permanent-store", ns::HINTS)
@@ -160,7 +165,11 @@ pub(crate) fn record(room: &Room, said: &Said, entry: &Entry) -> Option<Arc<Grou
     let existing = room.existing.as_deref()?;
     let occupant = existing.occupants.get(&said.nick)?;
 
-    let unstored_id = (said.unstored_id && !said.historic).then(|| existing.unstored_id(entry, &occupant.id)).flatten();
+    let unstored_id = match said {
+        Said { is_archive_paused: true, .. } => existing.id_in_pause(entry, &occupant.id),
+        Said { unstored_id: true, historic: false, .. } => existing.unstored_id(entry, &occupant.id),
+        _ => None,
+    };
     let stanza_id = unstored_id.unwrap_or_else(|| existing.stanza_id(entry, said.keyed_id, Some(&occupant.id)));
 
     Some(Arc::new(GroupchatMessage {

@@ -1,5 +1,5 @@
-//! A member at another server can wish for copies of the talk while it has no seat. They go to its bare JID, and its server wakes
-//! its phone. Siskin and Snikket for iOS use this extension of Tigase. Since feature level 21.
+//! A member at another server can wish for copies of the talk. They go to its bare JID, and its server wakes the phones
+//! that are not in the room. Siskin and Snikket for iOS use this extension of Tigase. Since feature level 21.
 
 use std::sync::Arc;
 
@@ -137,7 +137,9 @@ impl Room {
             && !["<no-store", "<no-permanent-store"].into_iter().any(has_hint)
     }
 
-    /// The copies of `message` for the members that have the wish, may read it now, and have no seat. `None` without any.
+    /// The copies of `message` for the members that have the wish, and may read it now. `None` without any.
+    ///
+    /// A member with a seat gets one too, because only its server knows whether that seat is the phone's.
     pub fn offline_copies(
         &self,
         message: &Arc<GroupchatMessage>,
@@ -145,9 +147,7 @@ impl Room {
         terms: AbsenceTerms,
     ) -> Option<OfflineCopies> {
         let existing = self.existing.as_deref()?;
-        let gets_copy = |member: &&BareJid| {
-            !member.is_same(author) && existing.governed_by(member).is_empty() && terms.lets_read(existing, member)
-        };
+        let gets_copy = |member: &&BareJid| !member.is_same(author) && terms.lets_read(existing, member);
         let to: Vec<_> = existing.derived.index.wishes.iter().filter(gets_copy).cloned().collect();
         if to.is_empty() {
             return None;

@@ -215,6 +215,15 @@ pub(crate) fn rebroadcast(room: &BareJid, existing: &RoomState, old: &PresenceBr
     occupants.chain(absent).collect()
 }
 
+/// Sends the list of occupants to all who have seen it without real JIDs. A client needs those to decrypt the next line.
+pub(crate) fn with_real_jids(room: &BareJid, existing: &RoomState) -> Vec<Effect> {
+    let mut effects = Vec::new();
+    for occupant in existing.occupants.values().filter(|occupant| occupant.role != Role::Moderator) {
+        effects.extend(occupant.seats.iter().flat_map(|seat| join::occupant_list(room, existing, &occupant.nick, &seat.session)));
+    }
+    effects
+}
+
 /// The audience for the presence of an affiliated user who is not in the room (§7.2.4). Without a reserved nick, the presence
 /// shows the user's real JID. It then goes only to occupants who may see real JIDs.
 pub(crate) fn absent_audience(what: &What) -> Audience {

@@ -26,12 +26,6 @@ pub(crate) const FIELD: ConfigField = ConfigField {
     },
 };
 
-/// Whether a message changes the room's subject: it has a `<subject/>`, but no `<body/>` and no `<thread/>` (XEP-0045 §8.1).
-pub(crate) fn is_subject(stanza: &MessageStanza) -> bool {
-    let has = |name| stanza.payloads.iter().any(|payload| payload.is(name, ns::CLIENT));
-    has("subject") && !has("body") && !has("thread")
-}
-
 pub(crate) fn decide(existing: &RoomState, occupant: &Occupant, stanza: &MessageStanza, said: Said) -> Result<Outcome, Refusal> {
     match occupant.role {
         Role::Moderator => {}

@@ -46,6 +46,7 @@ fn what_the_first_level_logged_keeps_the_id_that_it_had() {
         names_session: false,
         feed_only: false,
         unstored_id: false,
+        is_archive_paused: false,
     };
     stage.happen(Change::Message(said));
     let last = stage.room.state().unwrap().history.iter().last().cloned().unwrap();

@@ -236,6 +236,36 @@ fn an_unarchived_line_can_be_the_read_position() {
 }
 
 #[test]
+fn a_line_in_a_pause_of_the_archive_can_be_the_read_position() {
+    let mut stage = joined();
+    say(&mut stage, "bob", 1, "<body>read</body>");
+    stage.play(&configure(&[("muc#roomconfig_enablearchiving", "0")]));
+
+    let mut ids = Vec::new();
+    for _ in 0..3 {
+        let sent = stage.play("bob: <message to='r@c' type='groupchat'><body>off the record</body></message>");
+        let id = sent.split_once("<stanza-id").and_then(|(_, rest)| rest.split_once(" id='")?.1.split_once('\''));
+        ids.push(id.expect(&sent).0.to_owned());
+    }
+
+    stage.play(&configure(&[("muc#roomconfig_enablearchiving", "1")]));
+    say(&mut stage, "bob", 2, "<body>new</body>");
+    for id in ids {
+        assert_eq!(badge(&mut stage, &id), "1 true new");
+    }
+}
+
+#[test]
+fn a_file_without_a_body_counts_and_a_reaction_is_archived_without_a_hint() {
+    let mut stage = joined();
+    let file = say(&mut stage, "bob", 1, &format!("<file-sharing xmlns='{}'/>", ns::FILE_SHARING));
+    let reaction = say(&mut stage, "owner", 2, &format!("<reactions xmlns='{}' id='{file}'/>", ns::REACTIONS));
+
+    assert_ne!(reaction, file);
+    assert_eq!(badge(&mut stage, ""), "1 true ");
+}
+
+#[test]
 fn a_room_that_no_longer_archives_has_no_count() {
     let mut stage = joined();
     say(&mut stage, "bob", 1, "<body>old</body>");

@@ -75,7 +75,10 @@ impl<'a> SplitMessage<'a> {
 
     /// Whether a client shows a line for it. It shows none for an empty body.
     pub fn is_line(&self) -> bool {
-        let is_shown = |payload: &RawElement| (payload.is("body", ns::CLIENT) && !payload.is_empty()) || is_ciphertext(payload);
+        let is_shown = |payload: &RawElement| {
+            let is_text = payload.is("body", ns::CLIENT) && !payload.is_empty();
+            is_text || is_ciphertext(payload) || payload.is("file-sharing", ns::FILE_SHARING)
+        };
         self.kind == ContentKind::Text && self.payloads.iter().any(is_shown)
     }
 

@@ -106,6 +106,7 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
                 .as_ref()
                 .filter(|_| Feature::RankLists.exists_at(level))
                 .map(|ranks| encode_moderation(ranks, level)),
+            resends_presences: configuration.resends_presences && Feature::ResentPresences.exists_at(level),
         }),
         Change::Destroy(end) => To::Destroy(proto::Destruction {
             alternate: end.alternate.as_ref().map(BareJid::to_string),
@@ -198,6 +199,7 @@ pub(super) fn decode_change(change: proto::entry::Change, jid: &BareJid) -> Deco
             removed: configuration.removed.iter().map(|nick| Nick::from_stored(nick)).collect(),
             roles: configuration.roles.into_iter().map(decode_nick_role).collect::<Decoded<_>>()?,
             ranks: configuration.ranks.map(|ranks| decode_moderation(ranks, true)).transpose()?,
+            resends_presences: configuration.resends_presences,
         }),
         From::Destroy(end) => Change::Destroy(change::Destruction {
             alternate: end.alternate.as_deref().map(BareJid::from_stored),
@@ -332,6 +334,7 @@ fn encode_said(said: &change::Said, level: u32) -> proto::Said {
         names_session: said.names_session && Feature::ArchivedFullJids.exists_at(level),
         feed_only: said.feed_only && Feature::FeedOnlyMessages.exists_at(level),
         unstored_id: said.unstored_id && Feature::UnstoredIds.exists_at(level),
+        is_archive_paused: said.is_archive_paused && Feature::PausedArchiveIds.exists_at(level),
     }
 }
 
@@ -351,6 +354,7 @@ fn decode_said(said: proto::Said) -> change::Said {
         names_session: said.names_session,
         feed_only: said.feed_only,
         unstored_id: said.unstored_id,
+        is_archive_paused: said.is_archive_paused,
     }
 }
 

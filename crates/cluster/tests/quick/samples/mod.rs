@@ -56,6 +56,7 @@ pub fn said(historic: bool) -> Said {
         names_session: true,
         feed_only: !historic,
         unstored_id: !historic,
+        is_archive_paused: false,
     }
 }
 
@@ -169,7 +170,12 @@ pub fn changes() -> Vec<Change> {
     let moderation = Moderation { actor, items, is_noted: true };
     let configure = |config, removed| {
         let roles = vec![(nick("Ann"), Role::Visitor)];
-        Change::Configure(Configuration { config: Box::new(config), removed, roles, ranks: Some(moderation.clone()) })
+        Change::Configure(Configuration {
+            removed,
+            roles,
+            ranks: Some(moderation.clone()),
+            ..Configuration::of(Box::new(config))
+        })
     };
     let private = |kind| Private { from: nick("A"), to: nick("B"), kind, id: None, lang: None, content: fragment("psst") };
     let end = Destruction {
@@ -276,7 +282,7 @@ pub fn changes_of_level_4() -> Vec<Change> {
         keeps_archive: true,
         ..config()
     };
-    let configuration = Configuration { config: Box::new(config), removed: Vec::new(), roles: Vec::new(), ranks: None };
+    let configuration = Configuration::of(Box::new(config));
     let changes = [
         retraction(None),
         retraction(Some("spam".into())),
@@ -289,7 +295,7 @@ pub fn changes_of_level_4() -> Vec<Change> {
 /// Changes that no home decides below feature level 12.
 pub fn changes_of_level_12() -> Vec<Change> {
     let config = Box::new(RoomConfig { guests: Some(Role::Visitor), ..config() });
-    vec![Change::Configure(Configuration { config, removed: Vec::new(), roles: Vec::new(), ranks: None })]
+    vec![Change::Configure(Configuration::of(config))]
 }
 
 /// Changes that no home decides below feature level 6.
@@ -329,12 +335,13 @@ pub fn changes_of_level_13() -> Vec<Change> {
     vec![Change::Import(imported), Change::ImportSubject(Some(subject)), Change::ImportSubject(None)]
 }
 
-/// Changes of feature level 22: limits that erase, and what they erase.
+/// Changes of feature level 22: limits that erase, what they erase, and a line while the archive is off.
 pub fn trims() -> Vec<Change> {
     let config = Box::new(RoomConfig { archive_days: 1, limits_erase: true, ..config() });
     let waiting = vec![Waiting { hidden: Oldest { archive: 7, history: 8 }, since: ClockTime(9) }];
     vec![
-        Change::Configure(Configuration { config, removed: Vec::new(), roles: Vec::new(), ranks: None }),
+        Change::Configure(Configuration { resends_presences: true, ..Configuration::of(config) }),
+        Change::Message(Said { is_archive_paused: true, ..said(true) }),
         Change::Trim(Trimming::default().into()),
         Change::Trim(Trimming { erased: Oldest { archive: 5, history: 6 }, waiting }.into()),
     ]
