@@ -2,6 +2,7 @@
 
 use conclave_xmpp::{Condition, Encoded, Jid, Limit, PresenceKind, Session, Stanza, StanzaError, ns};
 
+use crate::features::remote_rooms::whispers;
 use crate::features::{avatar, blocking, caps, messages, presence, remote_rooms, spellings, subscription};
 use crate::remote::is_of_room;
 use crate::sessions::{relayed, relayed_abroad};
@@ -71,6 +72,10 @@ impl Decision {
 
     /// Sends a stanza on to its receiver. If it `is_owed`, a full outbox does not stop it.
     fn forward(&mut self, session: &Session, to: &Jid, stanza: &Stanza, is_owed: bool) -> Result<(), StanzaError> {
+        if let Some(marked) = whispers::marked(self, &session.jid, to, stanza) {
+            return self.forward(session, to, &marked, is_owed);
+        }
+
         let is_remote = self.at.directory.is_remote(to);
         let encoded =
             if is_remote { relayed_abroad(&session.jid, stanza, &*self.at.directory) } else { relayed(&session.jid, stanza) };
@@ -96,6 +101,7 @@ impl Decision {
             && is_remote
         {
             remote_rooms::note_said(self, session, to, message, &encoded);
+            whispers::copy_sent(self, session, to, message, &encoded);
         }
         self.post(&session.jid, [to.clone()], &Content::Stanza(encoded));
         Ok(())

@@ -4,7 +4,8 @@ use std::slice::from_ref;
 
 use conclave_xmpp::{BareJid, Encoded, Iq, Jid, Message, MessageKind, Presence, PresenceKind, Session, Stanza, StanzaError, ns};
 
-use crate::features::{pep, presence, remote_rooms, spellings, subscription};
+use crate::features::remote_rooms::whispers;
+use crate::features::{pep, presence, push, remote_rooms, spellings, subscription};
 use crate::inbound::undeliverable;
 use crate::outbound::{check_size, substitute_if_long};
 use crate::sessions::relayed_abroad;
@@ -125,6 +126,10 @@ impl Decision {
     /// error, the caller must drop the decision.
     pub fn remote(&mut self, remote: &RemoteStanza) -> Result<(), StanzaError> {
         let RemoteStanza { from, to, stanza } = remote;
+        if let Some(marked) = whispers::marked(self, to, from, stanza) {
+            return self.remote(&RemoteStanza::new(from.clone(), to.clone(), marked));
+        }
+
         let (account, encoded) = (to.to_bare(), relayed_abroad(from, stanza, &*self.at.directory));
         if let Some(substitute) = substitute_if_long(stanza, &encoded) {
             return self.remote(&RemoteStanza::new(from.clone(), to.clone(), substitute));
@@ -167,6 +172,9 @@ impl Decision {
     /// A room that no session has joined is a stranger. Its answer must not depend on whether the resource is bound.
     fn deliver_of_room(&mut self, remote: &RemoteStanza, message: &Message, encoded: &Encoded) -> Result<(), StanzaError> {
         let RemoteStanza { from, to, stanza } = remote;
+        if to.resource().is_none() && message.kind == MessageKind::Groupchat {
+            return self.take_room_copy(remote);
+        }
         if to.resource().is_none() || !can_bounce(stanza) || !self.is_stranger(&to.to_bare(), from) {
             return self.deliver_to_session(from, to, stanza, encoded);
         }
@@ -180,6 +188,23 @@ impl Decision {
             _ if from.resource().is_some() => undeliverable(stanza),
             _ => self.inbound(from, to, stanza, encoded),
         }
+    }
+
+    /// A room's line to the bare JID bounces (RFC 6121 §8.5.2.1.1), whether it wakes a phone or not.
+    fn take_room_copy(&mut self, RemoteStanza { from, to, stanza }: &RemoteStanza) -> Result<(), StanzaError> {
+        let Err(error) = undeliverable(stanza) else { return Ok(()) };
+
+        let steps_before = self.steps.len();
+        push::note_room_copy(self, &to.to_bare(), from, stanza);
+        if self.steps.len() == steps_before {
+            return Err(error);
+        }
+
+        // The caller would drop the pushes with an error.
+        if let Some(bounce) = stanza.error_reply(&error).filter(|_| self.check_outbox(from).is_ok()) {
+            self.post(to, [from.clone()], &Content::Stanza(bounce));
+        }
+        Ok(())
     }
 
     /// A session gets all that a room sends, or ends. That holds only if it has joined the room: a stranger could otherwise end

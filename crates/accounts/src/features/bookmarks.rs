@@ -43,8 +43,12 @@ pub(super) fn parsed(item: &Item) -> Option<Element> {
 
 /// Whether the account joins `room` automatically, and wants its phone to announce each message (XEP-0492).
 pub(super) fn wants_all_talk(data: &AccountData, room: &BareJid) -> bool {
-    let Some(bookmark) = data.item(ns::BOOKMARKS, room.as_str()).and_then(parsed) else { return false };
-    is_autojoin(&bookmark) && setting_in(&bookmark) == Notify::Always
+    autojoined(data, room).is_some_and(|bookmark| setting_in(&bookmark) == Notify::Always)
+}
+
+/// The bookmark of `room`, if the account joins that automatically.
+pub(super) fn autojoined(data: &AccountData, room: &BareJid) -> Option<Element> {
+    data.item(ns::BOOKMARKS, room.as_str()).and_then(parsed).filter(is_autojoin)
 }
 
 /// Which messages of `room` the account's phones announce.

@@ -136,6 +136,8 @@ pub(crate) fn note_directed(decision: &mut Decision, session: &Session, to: &Jid
     // Each of these steps has the whole state, and an entry may have room for only one.
     let last = decision.steps.len().saturating_sub(1).max(first);
     decision.steps.drain(first..last);
+
+    remote_rooms::views::note_sent(decision, session, to, sent);
     Ok(is_taken_back)
 }
 

@@ -17,7 +17,7 @@ pub use activity::ActivityNotices;
 pub use notifications::{PushId, PushOutcome};
 pub use rule::{Notify, PhoneRooms, WakeRule};
 pub use wakes::{PushRequest, SparedSession};
-pub(crate) use wakes::{note_arrival, note_message, phone_rooms, wake_session};
+pub(crate) use wakes::{note_arrival, note_message, note_room_copy, phone_rooms, wake_session};
 
 /// The most registrations of an account. Each costs a stanza for every push, and a reinstalled app leaves its old one behind.
 const REGISTRATIONS_MAX: usize = 10;

@@ -8,10 +8,13 @@ mod change;
 mod cursor;
 mod held_lines;
 mod own_lines;
+mod rejoin;
 mod removal;
 mod repair;
 mod requests;
 mod timers;
+pub(crate) mod views;
+pub(crate) mod whispers;
 
 use std::fmt;
 use std::sync::Arc;
@@ -30,6 +33,7 @@ pub use removal::is_leave_after_gap;
 use removal::remove_from_room;
 use repair::Repairing;
 pub use repair::{Repair, RepairStep};
+pub use views::{KnownOccupant, OwnPresence, RoomView, ViewChange};
 
 /// The addresses and passwords of a session's seats together. Its directed presences to remote rooms have the same limit.
 const SEATS_BYTES_MAX: usize = 64 * 1024;
@@ -203,9 +207,19 @@ impl SessionState {
         self.seats.iter().find(|seat| is_same_room(&seat.occupant, room))
     }
 
+    /// The session's own address in a room, while its client believes that it is there.
+    fn occupant_in(&self, room: &Jid) -> Option<&Jid> {
+        self.seat(room).filter(|seat| matches!(seat.stage, SeatStage::Joined | SeatStage::Gapless)).map(|seat| &seat.occupant)
+    }
+
     fn forget_seat(&mut self, room: &Jid) {
         self.seats.retain(|seat| !is_same_room(&seat.occupant, room));
         self.held_lines.retain(|line| !line.is_of(room));
+        self.forget_view(room);
+    }
+
+    fn forget_view(&mut self, room: &Jid) {
+        self.views.retain(|view| !is_same_room(&view.room, room));
     }
 }
 
@@ -281,6 +295,9 @@ pub(crate) fn note_received(decision: &mut Decision, from: &Jid, to: &Jid, stanz
     if is_shown && sign == Sign::Talk {
         cursor::advance(decision, &session, from, stanza);
     }
+    if is_shown {
+        views::note_shown(decision, &session, from, stanza);
+    }
     is_shown
 }
 
@@ -329,6 +346,10 @@ fn follow_room(decision: &mut Decision, session: &Session, from: &Jid, stanza: &
         _ => {}
     }
     true
+}
+
+fn is_line(stanza: &Stanza) -> bool {
+    sign_of(stanza) == Some(Sign::Talk)
 }
 
 fn sign_of(stanza: &Stanza) -> Option<Sign> {
@@ -385,6 +406,9 @@ fn store(decision: &mut Decision, session: &Session, seat: SeatAbroad) {
     };
 
     decision.change_session(session, |state| {
+        if matches!(seat.stage, SeatStage::Gapless | SeatStage::Left) {
+            state.forget_view(&room);
+        }
         state.seats.retain(|other| !is_same_room(&other.occupant, &room));
         state.seats.push(seat);
 

@@ -6,6 +6,7 @@ mod pending;
 mod records;
 pub(crate) mod roster;
 mod seats;
+mod views;
 pub(super) mod wipes;
 
 use std::collections::BTreeMap;
@@ -199,6 +200,7 @@ pub(super) fn encode_state(state: &SessionState) -> proto::State {
         directed: texts(&state.directed),
         seats: state.seats.iter().map(seats::encode).collect(),
         held_lines: state.held_lines.iter().map(seats::encode_line).collect(),
+        views: state.views.iter().map(views::encode).collect(),
         caps: state.caps.to_string(),
         wanted: state.wanted.to_string(),
         has_carbons: state.has_carbons,
@@ -215,6 +217,7 @@ pub(super) fn decode_state(state: proto::State) -> Arc<SessionState> {
         directed: jids(&state.directed),
         seats: state.seats.into_iter().map(seats::decode).collect(),
         held_lines: state.held_lines.into_iter().map(seats::decode_line).collect(),
+        views: state.views.into_iter().map(views::decode).collect(),
         caps: state.caps.into(),
         wanted: state.wanted.into(),
         has_carbons: state.has_carbons,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use conclave_xmpp::urgency::Urgency;
-use conclave_xmpp::{BareJid, Jid, Nick, Session, Stanza};
+use conclave_xmpp::{BareJid, Jid, Nick, Session, Stanza, ns};
 
 use super::{
     ActivityNotices, PhoneRooms, PushRegistration, WakeRule, notifications, pass_on, registrations, remove, session_of, store,
@@ -107,6 +107,21 @@ pub(crate) fn note_message(decision: &mut Decision, account: &BareJid, from: &Ji
 
     // A session that takes messages gets all that are meant for it, at the latest after its offline messages.
     wake_except(decision, account, urgency, |bound| bound.takes_messages() || reached.contains(&bound.session));
+}
+
+/// Wakes the apps that are not in a remote room, for the copy of a line that the room has sent to the account.
+pub(crate) fn note_room_copy(decision: &mut Decision, account: &BareJid, from: &Jid, copy: &Stanza) {
+    let data = decision.data(account);
+    let room = from.to_bare();
+
+    // Without the bookmark, any room could wake people.
+    let Some(bookmark) = bookmarks::autojoined(&data, &room).filter(|_| !data.pushes.entries().is_empty()) else { return };
+    let nick = bookmark.child("nick", ns::BOOKMARKS).and_then(|nick| Nick::parse(&nick.text()).ok());
+    let remote_nicks = nick.map(|nick| (room.clone(), nick)).into_iter().collect();
+    let rooms = PhoneRooms { settings: [(room.clone(), bookmarks::setting(&data, &room))].into(), remote_nicks };
+
+    let urgency = WakeRule { account, blocklist: &data.blocked, rooms: &rooms, nicks: &BTreeMap::new() }.urgency(from, copy);
+    wake_except(decision, account, urgency, |bound| bound.has_directed_presence(&room));
 }
 
 fn wake_except(decision: &mut Decision, account: &BareJid, urgency: Option<Urgency>, is_reached: impl Fn(&BoundSession) -> bool) {

@@ -1,7 +1,7 @@
 //! Turns the results of a room's archive (XEP-0313) into the plain lines that the client has missed.
 
 use conclave_xmpp::delay::delay;
-use conclave_xmpp::{Condition, Element, Iq, Jid, Message, MessageKind, Stamp, Stanza, Timestamp, ns, stamp::TIES_MAX};
+use conclave_xmpp::{Condition, Element, Feature, Iq, Jid, Message, MessageKind, Stamp, Stanza, Timestamp, ns, stamp::TIES_MAX};
 
 use super::cursor::{self, Cursor};
 use super::{RepairStep, Repairing, is_same_room, requests};
@@ -22,6 +22,9 @@ const EXPIRY_MS_MIN: u64 = 24 * 60 * 60 * 1000;
 /// A client stamps a live line when it reads it. On a busy machine or a mobile link, that is up to this much later than the cursor
 /// says.
 const ARRIVAL_MS_MAX: u64 = 10_000;
+
+/// The pause between the room's word that it has the seat, and the first query. MongooseIM writes its archive every two seconds.
+const WRITE_MS_MAX: u64 = 5000;
 
 const TIES: u64 = TIES_MAX as u64;
 
@@ -44,11 +47,13 @@ struct Archived<'a> {
 impl Archived<'_> {
     /// `None` if the result is malformed, or its line is not of `room`.
     fn read<'a>(result: &'a Element, room: &Jid) -> Option<Archived<'a>> {
-        let id = result.attribute("id").filter(|id| cursor::is_usable(id))?;
         let forwarded = result.child("forwarded", ns::FORWARD)?;
         let time = cursor::stamp_of(forwarded.child("delay", ns::DELAY)?)?;
 
         let element = forwarded.child("message", ns::CLIENT)?;
+
+        // Openfire names a result by its number in the database, but pages by the ids of the lines.
+        let id = cursor::id_among(room, element.children()).or(result.attribute("id")).filter(|id| cursor::is_usable(id))?;
         let Ok(Stanza::Message(message)) = Stanza::from_element(element.clone()) else { return None };
         let author = message.head.from.clone().filter(|author| is_same_room(author, room))?;
 
@@ -57,6 +62,17 @@ impl Archived<'_> {
 }
 
 impl Repairing<'_> {
+    /// Call this when the room has the seat, so that every later line comes live.
+    pub(super) fn pause(mut self) {
+        if !self.decision.has(Feature::RoomViews) {
+            return self.ask_archive();
+        }
+
+        self.repair.step = RepairStep::Pause;
+        self.repair.due = self.decision.at.clock + WRITE_MS_MAX;
+        self.save();
+    }
+
     pub(super) fn ask_archive(mut self) {
         let Some(cursor) = self.seat.cursor.as_ref().filter(|_| self.repair.pages < PAGES_MAX) else {
             return self.finish_incomplete();
@@ -132,12 +148,13 @@ impl Repairing<'_> {
         let Some(fin) = answer.payload().filter(|fin| fin.is("fin", ns::MAM)) else { return self.finish_incomplete() };
         let last = fin.child("set", ns::RSM).and_then(|set| set.child("last", ns::RSM)).map(Element::text);
         let last = last.filter(|last| !last.is_empty());
+        let is_complete = matches!(fin.attribute("complete"), Some("true" | "1"));
 
-        if last.is_some() && last.as_deref() != self.cursor_id() {
+        let is_sound = last.as_deref().map_or(is_complete, |last| Some(last) == self.cursor_id());
+        if !is_sound {
             return self.retry();
         }
 
-        let is_complete = last.is_none() || matches!(fin.attribute("complete"), Some("true" | "1"));
         if is_complete && !self.repair.has_dropped { self.finish() } else { self.ask_archive() }
     }
 
@@ -147,10 +164,8 @@ impl Repairing<'_> {
         let stamp = self.next_stamp(time);
         self.seat.cursor = Some(Cursor { id: Some(id.into()), time: stamp.time.min(now) });
 
-        // An archive adds the author's real address in `<x/>`, which a live line does not have.
-        let is_of_archive = |payload: &Element| {
-            payload.is("x", ns::MUC_USER) || payload.is("delay", ns::DELAY) || cursor::is_id_by(&room, payload)
-        };
+        // The author's real address in `<x/>` stays. The client needs it to decrypt the line of somebody whose presence it has missed.
+        let is_of_archive = |payload: &Element| payload.is("delay", ns::DELAY) || cursor::is_id_by(&room, payload);
         message.payloads.retain(|payload| !is_of_archive(payload));
         message.payloads.push(Element::new("stanza-id", ns::STANZA_ID).with("by", room.as_str()).with("id", id));
 

@@ -2,19 +2,21 @@
 
 use conclave_xmpp::{BareJid, Session};
 
-use super::{HeldLine, SeatAbroad, SeatStage, is_occupant_of, is_same_room};
+use super::{HeldLine, SeatAbroad, SeatStage, ViewChange, is_occupant_of, is_same_room};
 use crate::{AccountStep, Decision, SessionState};
 
 /// A change of a session's seat in a remote room. Since feature level 21.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum SeatChange {
     /// Replaces the record for the same room, if there is one. Without a repair, the room's held lines go. With the stage
-    /// `Notified`, so do the directed presences to the room.
+    /// `Notified`, so do the directed presences to the room. With any stage but `Joined`, so does its view.
     Replace(SeatAbroad),
     /// Holds a line back.
     Hold(HeldLine),
     /// Removes this many of the room's oldest held lines.
     Release(BareJid, u32),
+    /// Changes what the client knows of the room. Since feature level 22.
+    View(BareJid, ViewChange),
 }
 
 impl SeatChange {
@@ -32,6 +34,9 @@ impl SeatChange {
                 if new.repair.is_none() {
                     state.held_lines.retain(|line| !line.is_of(&new.occupant));
                 }
+                if new.stage != SeatStage::Joined {
+                    state.forget_view(&new.occupant);
+                }
                 if self.is_removal() {
                     state.directed.retain(|to| !is_occupant_of(to, &new.occupant));
                 }
@@ -40,6 +45,7 @@ impl SeatChange {
             SeatChange::Release(room, count) => {
                 state.held_lines.extract_if(.., |line| line.is_of(room)).take(*count as usize).for_each(drop);
             }
+            SeatChange::View(room, change) => change.apply(room, &mut state.views),
         }
     }
 
@@ -49,6 +55,7 @@ impl SeatChange {
             SeatChange::Replace(seat) => seat.bytes(),
             SeatChange::Hold(line) => line.bytes(),
             SeatChange::Release(room, _) => room.as_str().len(),
+            SeatChange::View(room, change) => room.as_str().len() + change.bytes(),
         }
     }
 }

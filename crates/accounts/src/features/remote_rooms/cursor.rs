@@ -5,7 +5,7 @@ use std::sync::Arc;
 use conclave_xmpp::{Element, Feature, Jid, Session, Stanza, Timestamp, ns};
 
 use super::archive::is_result_for_repair;
-use super::{SEATS_MAX, SeatAbroad, SeatStage, Sign, sign_of};
+use super::{SEATS_MAX, SeatAbroad, SeatStage, Sign, is_line, sign_of};
 use crate::Decision;
 
 /// A longer stanza id counts as none. UUIDs and hashes fit.
@@ -28,9 +28,11 @@ impl Cursor {
         Cursor { id: None, time }
     }
 
-    /// The place after a line that the client gets `now`; `None` if the room has given the line no id.
+    /// The place after a line that the client gets `now`; `None` unless a query can go on from there.
+    ///
+    /// Some rooms give ids to chat states that they do not archive. The subject of a join can have the id from when it was set.
     pub(super) fn after(room: &Jid, line: &Stanza, now: Timestamp) -> Option<Cursor> {
-        let id = stanza_id(room, line)?;
+        let id = stanza_id(room, line).filter(|_| is_surely_archived(line))?;
         let delay = line.payloads().iter().find(|payload| payload.is("delay", ns::DELAY));
         let time = delay.and_then(stamp_of).map_or(now, |stamp| stamp.min(now));
 
@@ -42,9 +44,17 @@ impl Cursor {
     }
 }
 
-/// Whether this is a line of a room, live or from a repair's query. If one is lost, a later one would move the cursor past it.
+fn is_surely_archived(line: &Stanza) -> bool {
+    let forbids_storing = |payload: &Element| payload.is("no-store", ns::HINTS) || payload.is("no-permanent-store", ns::HINTS);
+    let is_text = matches!(line, Stanza::Message(message) if message.is_talk() && !message.is_subject());
+    is_text && !line.payloads().iter().any(forbids_storing)
+}
+
+/// Whether the loss of this stanza is a gap. A later line would move the cursor past a lost one, live or from a repair's query. And
+/// a repair would take an occupant whose presence is lost for gone.
 pub fn moves_cursor(stanza: &Stanza) -> bool {
-    sign_of(stanza) == Some(Sign::Talk) || is_result_for_repair(stanza)
+    let is_of_occupant = || stanza.payloads().iter().any(|payload| payload.is("x", ns::MUC_USER));
+    is_line(stanza) || is_result_for_repair(stanza) || (sign_of(stanza) == Some(Sign::OtherPresence) && is_of_occupant())
 }
 
 /// Moves the cursor past a line that the session is about to get.
@@ -57,7 +67,7 @@ pub(super) fn advance(decision: &mut Decision, session: &Session, from: &Jid, li
 
     let Some(seat) = state.seat(from).filter(|seat| seat.stage == SeatStage::Joined) else { return };
     let cursor = Cursor::after(from, line, decision.at.now);
-    if cursor.is_some() || shows_no_archive(seat, line) {
+    if cursor.is_some() || (stanza_id(from, line).is_none() && shows_no_archive(seat, line)) {
         let moved = SeatAbroad { cursor, ..seat.clone() };
         decision.replace_seat(session, moved);
     }
@@ -73,7 +83,11 @@ pub(super) fn shows_no_archive(seat: &SeatAbroad, line: &Stanza) -> bool {
 
 /// The id that `room` has given a line. An id by anybody else could come from the line's author.
 pub(super) fn stanza_id<'a>(room: &Jid, line: &'a Stanza) -> Option<&'a str> {
-    let element = line.payloads().iter().find(|payload| is_id_by(room, payload))?;
+    id_among(room, line.payloads())
+}
+
+pub(super) fn id_among<'a>(room: &Jid, payloads: impl IntoIterator<Item = &'a Element>) -> Option<&'a str> {
+    let element = payloads.into_iter().find(|payload| is_id_by(room, payload))?;
     element.attribute("id").filter(|id| is_usable(id))
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use conclave_xmpp::{BareJid, Encoded, Jid, Stanza};
 
 use super::cursor::{Cursor, shows_no_archive, stanza_id};
+use super::views::subject_digest;
 use super::{Repairing, SeatChange, is_same_room};
 use crate::RemoteStanza;
 use crate::sessions::relayed_abroad;
@@ -39,7 +40,8 @@ impl Repairing<'_> {
     /// Takes a live line. The oldest ones make room for it, and must come from the archive. So all that is missing precedes the
     /// held lines, and the notice stands in its place.
     pub(super) fn hold(&mut self, from: &Jid, line: &Stanza) {
-        let id = stanza_id(from, line);
+        // The subject of a join does not stand where the archive has it.
+        let id = stanza_id(from, line).filter(|_| subject_digest(line).is_none());
         let held = self.held_lines();
 
         // Prosody repeats its unacknowledged stanzas on the next stream. The client has all of them up to the cursor.
@@ -58,7 +60,7 @@ impl Repairing<'_> {
         let mut excess = (bytes + new.bytes()).saturating_sub(HELD_BYTES_MAX);
 
         if excess > 0 && id.is_none() {
-            self.repair.is_incomplete |= is_talk(line);
+            self.repair.is_incomplete |= self.is_news(from, line);
             return;
         }
 
@@ -66,7 +68,8 @@ impl Repairing<'_> {
         while excess > 0
             && let Some(oldest) = held.get(dropped)
         {
-            self.repair.is_incomplete |= oldest.id.is_none() && self.parse(oldest).is_some_and(|old| is_talk(&old.stanza));
+            self.repair.is_incomplete |=
+                oldest.id.is_none() && self.parse(oldest).is_some_and(|old| self.is_news(&old.from, &old.stanza));
             excess = excess.saturating_sub(oldest.bytes());
             dropped += 1;
         }
@@ -76,6 +79,12 @@ impl Repairing<'_> {
         if excess == 0 {
             self.decision.change_seat(self.session, SeatChange::Hold(new));
         }
+    }
+
+    /// Whether the user would miss this line.
+    fn is_news(&self, from: &Jid, line: &Stanza) -> bool {
+        let is_talk = matches!(line, Stanza::Message(message) if message.is_talk());
+        is_talk && !self.view().is_some_and(|view| view.has(from, line))
     }
 
     /// The place of a line among the room's held lines.
@@ -123,8 +132,4 @@ impl Repairing<'_> {
             self.decision.change_seat(self.session, SeatChange::Release(self.seat.occupant.to_bare(), count as u32));
         }
     }
-}
-
-fn is_talk(line: &Stanza) -> bool {
-    matches!(line, Stanza::Message(message) if message.is_talk())
 }

@@ -1,17 +1,19 @@
 //! The repair of a seat after a gap. The client notices nothing but late lines. Since feature level 21.
 //!
 //! ```text
-//! Waiting -> Ping -+- result -> Features ----------+-> Archive -> the held lines follow
-//!                  `- error --> Discovery -> Join -'
+//!                                     .- large room --.
+//! Waiting -> Ping -+- result -> Features -+-> Join ---+-> Pause -> Archive -> the held lines and the leaves follow
+//!                  `- error --> Discovery -'
 //! ```
 //!
-//! A blind join would show the other occupants a presence, and would recreate a destroyed room. A request that fails for the
-//! moment leads back to `Waiting`.
+//! A blind join would recreate a destroyed room. A request that fails for the moment leads back to `Waiting`.
 
-use conclave_xmpp::{Condition, Element, Feature, Iq, IqKind, Jid, PresenceKind, Session, Stanza, StanzaError, ns};
+use conclave_xmpp::{Condition, Element, Feature, Iq, IqKind, Jid, Session, Stanza, StanzaError, ns};
 
 use super::cursor::Cursor;
-use super::{CHANGES_MAX, SeatAbroad, SeatStage, Sign, archive, is_occupant_of, new_seat, own_lines, removal, requests, sign_of};
+use super::{
+    CHANGES_MAX, SeatAbroad, SeatStage, Sign, archive, is_occupant_of, new_seat, own_lines, removal, requests, sign_of, views,
+};
 use crate::remote::has_status;
 use crate::sessions::relayed_abroad;
 use crate::{Content, Decision};
@@ -72,6 +74,12 @@ pub struct Repair {
     pub is_incomplete: bool,
     /// Whether the user knows that the room is out of reach.
     pub has_warned: bool,
+    /// Whether the room has answered the last ping with a result. Since feature level 22, like the next fields.
+    pub has_seat: bool,
+    /// Whether the room's last stanza was the own presence of the join.
+    pub awaits_subject: bool,
+    /// Whether the room has listed all its occupants since the join.
+    pub has_whole_list: bool,
 }
 
 /// What a repair waits for.
@@ -88,6 +96,8 @@ pub enum RepairStep {
     Discovery,
     /// The session's own presence.
     Join,
+    /// The time that the archive takes to write the last missed line. Since feature level 22.
+    Pause,
     /// A page of the archive.
     Archive,
 }
@@ -102,9 +112,18 @@ pub(super) struct Repairing<'a> {
 }
 
 impl Repair {
+    /// Whether it waits for no answer, and so needs a turn to go on.
+    pub(super) fn is_idle(&self) -> bool {
+        matches!(self.step, RepairStep::Waiting | RepairStep::Pause)
+    }
+
     /// Counts the failure of the current request if the room is in reach. Returns whether it is.
     fn count_failure(&mut self) -> bool {
-        let has_answered = matches!(self.step, RepairStep::Features | RepairStep::Archive);
+        let has_answered = match self.step {
+            RepairStep::Features | RepairStep::Pause | RepairStep::Archive => true,
+            RepairStep::Join => self.has_seat,
+            RepairStep::Waiting | RepairStep::Ping | RepairStep::Discovery => false,
+        };
         let is_in_reach = std::mem::take(&mut self.has_heard_room) || has_answered;
 
         self.failures += u32::from(is_in_reach);
@@ -124,6 +143,8 @@ pub(super) fn begin(decision: &mut Decision, session: &Session, mut seat: SeatAb
     repair.count_failure();
     repair.step = RepairStep::Waiting;
     repair.due = now;
+    repair.awaits_subject = false;
+    repair.has_whole_list = false;
 
     decision.replace_seat(session, seat.clone());
     seat
@@ -167,8 +188,9 @@ impl<'a> Repairing<'a> {
     /// Takes a stanza of the room. Returns true if the client must not get it now.
     pub fn takes(mut self, from: &Jid, stanza: &Stanza) -> bool {
         let step = self.repair.step;
+        let is_idle = self.repair.is_idle();
         let request = requests::id(self.repair.request);
-        let is_awaited = |id: Option<&str>| step != RepairStep::Waiting && id == Some(&request);
+        let is_awaited = |id: Option<&str>| !is_idle && id == Some(&request);
 
         if let Some(result) = archive::result_in(stanza).filter(|result| is_awaited(result.attribute("queryid"))) {
             if step == RepairStep::Archive && from.resource().is_none() {
@@ -185,17 +207,13 @@ impl<'a> Repairing<'a> {
                 self.decision.post(&self.session.jid, [from.clone()], &Content::Stanza(iq.result(None)));
             }
             (_, Some(Sign::Talk)) => {
+                self.note_end_of_join(from, stanza);
                 self.hold(from, stanza);
                 self.note_talk();
             }
-            // The room was destroyed after its discovery, and our join has made a new one.
-            (_, Some(Sign::OwnPresence)) if step == RepairStep::Join && has_status(stanza, "201") => self.give_up(),
             (_, Some(Sign::Refusal)) => return self.takes_refusal(stanza),
-            (Stanza::Presence(presence), sign) if step == RepairStep::Join && presence.kind == PresenceKind::Available => {
-                if is_own || sign == Some(Sign::OwnPresence) {
-                    self.ask_archive();
-                }
-                return false;
+            (Stanza::Presence(presence), Some(Sign::OwnPresence | Sign::OtherPresence)) => {
+                return self.takes_presence(from, stanza, presence);
             }
             _ => return false,
         }
@@ -218,7 +236,7 @@ impl<'a> Repairing<'a> {
         if is_temporary(refusal.payloads()) {
             self.retry();
         } else {
-            self.give_up();
+            self.take_failed_join();
         }
         true
     }
@@ -227,6 +245,10 @@ impl<'a> Repairing<'a> {
     pub fn take_turn(self) {
         if self.age() >= AGE_MS_MAX {
             self.give_up();
+        } else if self.repair.step == RepairStep::Pause {
+            self.ask_archive();
+        } else if self.repair.step == RepairStep::Join && self.repair.has_seat {
+            self.take_failed_join();
         } else if self.repair.step != RepairStep::Waiting {
             self.retry();
         } else if self.has_failed_too_often() {
@@ -239,6 +261,9 @@ impl<'a> Repairing<'a> {
     fn take_answer(mut self, answer: &Iq) {
         let is_result = answer.kind == IqKind::Result;
         let condition = condition_in(&answer.payloads);
+        if self.repair.step == RepairStep::Ping {
+            self.repair.has_seat = is_result && self.decision.has(Feature::RoomViews);
+        }
 
         match self.repair.step {
             RepairStep::Ping if is_result => self.ask(RepairStep::Features),
@@ -248,18 +273,18 @@ impl<'a> Repairing<'a> {
             RepairStep::Ping => self.ask(RepairStep::Discovery),
             RepairStep::Features => {
                 self.note_features(answer.payload());
-                self.ask_archive();
+                if self.has_list() { self.join_room() } else { self.pause() }
             }
             RepairStep::Discovery if matches!(condition, Some(Condition::ItemNotFound | Condition::Gone)) => self.give_up(),
             RepairStep::Discovery => {
                 // A bridge hears nothing of the other network while it has no occupant, so its archive has the same gap.
                 self.repair.is_incomplete |= answer.payload().is_some_and(is_bridge);
                 self.note_features(answer.payload());
-                self.ask(RepairStep::Join);
+                self.join_room();
             }
             RepairStep::Archive if is_result => self.take_end_of_page(answer),
             RepairStep::Archive => self.take_refusal(condition),
-            RepairStep::Waiting | RepairStep::Join => {}
+            RepairStep::Waiting | RepairStep::Join | RepairStep::Pause => {}
         }
     }
 
@@ -320,6 +345,7 @@ impl<'a> Repairing<'a> {
         }
 
         self.held_lines().iter().for_each(|line| self.release(line));
+        self.tell_of_leaves();
         own_lines::send_refused(self.decision, self.session, &mut self.seat);
         self.decision.replace_seat(self.session, self.seat);
     }
@@ -341,7 +367,7 @@ impl<'a> Repairing<'a> {
         self.decision.replace_seat(self.session, self.seat);
     }
 
-    fn give_up(self) {
+    pub fn give_up(self) {
         let Repairing { decision, session, seat, repair } = self;
 
         Repairing { decision: &mut *decision, session, seat: seat.clone(), repair }.abandon();
@@ -352,8 +378,14 @@ impl<'a> Repairing<'a> {
         self.decision.replace_seat(self.session, SeatAbroad { repair: Some(Box::new(self.repair)), ..self.seat });
     }
 
-    /// Sends a line to the client, unless the user blocks its author.
+    /// Sends a stanza of the room to the client, unless the user blocks its author. A subject can come with the join and from the
+    /// archive, and passes only if it is new.
     pub fn deliver(&mut self, from: &Jid, line: &Stanza) {
+        if self.view().is_some_and(|view| view.has(from, line)) {
+            return;
+        }
+        views::note_shown(self.decision, self.session, from, line);
+
         let encoded = relayed_abroad(from, line, &*self.decision.at.directory);
         // An error is for a room that the session has left, and such a room needs none.
         let _ = self.decision.deliver_to_session(from, &self.session.jid, line, &encoded);

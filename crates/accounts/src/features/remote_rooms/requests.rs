@@ -3,7 +3,7 @@
 use std::slice::from_ref;
 
 use conclave_xmpp::{
-    DataForm, Element, Field, FieldKind, FormKind, IqKind, Jid, Presence, PresenceKind, Session, Stanza, StanzaName,
+    DataForm, Element, Encoded, Field, FieldKind, FormKind, IqKind, Jid, Presence, PresenceKind, Session, Stanza, StanzaName,
     StanzaWriter, ns,
 };
 
@@ -52,10 +52,10 @@ impl Repairing<'_> {
         let occupant = self.seat.occupant.clone();
 
         let (to, request) = match self.repair.step {
-            RepairStep::Waiting => return,
+            RepairStep::Waiting | RepairStep::Pause => return,
             RepairStep::Ping => (occupant, self.iq(IqKind::Get, &Element::new("ping", ns::PING))),
             RepairStep::Discovery | RepairStep::Features => (room, self.iq(IqKind::Get, &Element::new("query", ns::DISCO_INFO))),
-            RepairStep::Join => (occupant, self.join()),
+            RepairStep::Join => (self.wanted_address().clone(), self.join()),
             RepairStep::Archive => (room, self.iq(IqKind::Set, &self.next_page())),
         };
         self.decision.post(&self.session.jid, [to], &Content::Stanza(request.finish()));
@@ -75,7 +75,8 @@ impl Repairing<'_> {
         let history = Element::new("history", ns::MUC).with("maxstanzas", "0");
         let x = Element::new("x", ns::MUC).with_child(history).with_children(password);
 
-        let mut shown = Presence { head: Default::default(), kind: PresenceKind::Available, payloads: self.public_presence() };
+        let payloads = self.presence_in_room().unwrap_or_else(|| self.public_presence());
+        let mut shown = Presence { head: Default::default(), kind: PresenceKind::Available, payloads };
         shown.payloads.push(x);
 
         let data = self.decision.data(&self.session.jid.to_bare());
@@ -83,13 +84,21 @@ impl Repairing<'_> {
         shown.payloads.iter().fold(self.request(StanzaName::Presence), |join, payload| join.element(payload))
     }
 
+    /// What the client has last sent to this room.
+    fn presence_in_room(&self) -> Option<Vec<Element>> {
+        self.payloads_of(self.view()?.own.stanza.as_ref()?)
+    }
+
     /// The parts of the session's presence that clients show to every room. Its status text may be for contacts only.
     fn public_presence(&self) -> Vec<Element> {
         let state = self.decision.state.get(self.session).and_then(|bound| bound.state.as_deref());
-        let text = state.and_then(|state| state.presence.as_ref()).map(|(sent, _)| sent.for_receiver(self.session.jid.as_str()));
-        let Some(Stanza::Presence(sent)) = text.and_then(|text| Stanza::from_text(&text).ok()) else { return Vec::new() };
+        let sent = state.and_then(|state| self.payloads_of(&state.presence.as_ref()?.0)).unwrap_or_default();
 
-        sent.payloads.into_iter().filter(|payload| payload.is("show", ns::CLIENT) || payload.is("c", ns::CAPS)).collect()
+        sent.into_iter().filter(|payload| payload.is("show", ns::CLIENT) || payload.is("c", ns::CAPS)).collect()
+    }
+
+    fn payloads_of(&self, presence: &Encoded) -> Option<Vec<Element>> {
+        Some(Stanza::from_text(&presence.for_receiver(self.session.jid.as_str())).ok()?.payloads().to_vec())
     }
 
     /// XEP-0313 §4.1.1 and §4.3.

@@ -11,15 +11,39 @@ use crate::{Decision, SessionState};
 /// of 30 kB a second well within their timeout.
 const RUNNING_MAX: usize = 16;
 
+/// The presences that those repairs may expect of their joins. Those of 16 shards fill a quarter of the domain's queue.
+const PRESENCES_MAX: usize = 500;
+
 /// When a repair that got no turn is looked at again, at the latest.
 const AGAIN_AFTER_MS: u64 = 1000;
 
 /// A repair whose pause or request has ended.
+#[derive(Clone, Copy)]
 struct Turn<'a> {
     session: &'a Session,
     occupant: &'a Jid,
     due: u64,
-    is_waiting: bool,
+    is_idle: bool,
+    /// How many presences the repair has yet to expect.
+    presences: usize,
+}
+
+/// The repairs that wait for answers of one domain.
+#[derive(Default)]
+struct Running {
+    repairs: usize,
+    presences: usize,
+}
+
+impl Running {
+    fn add(&mut self, turn: &Turn) {
+        self.repairs += 1;
+        self.presences += turn.presences;
+    }
+
+    fn has_room_for(&self, turn: &Turn) -> bool {
+        self.repairs < RUNNING_MAX && self.presences + turn.presences <= PRESENCES_MAX
+    }
 }
 
 impl SessionState {
@@ -36,30 +60,40 @@ impl Decision {
         let now = self.at.clock;
         let before = self.state.clone();
 
-        let mut running = BTreeMap::<&str, usize>::new();
+        let mut running = BTreeMap::<&str, Running>::new();
         let mut turns = Vec::new();
         for bound in sessions.into_iter().filter_map(|session| before.get(session)) {
-            for seat in bound.state.iter().flat_map(|state| &state.seats) {
-                let Some(repair) = &seat.repair else { continue };
-                let is_waiting = repair.step == RepairStep::Waiting;
+            let Some(state) = &bound.state else { continue };
 
-                *running.entry(seat.occupant.domain()).or_default() += usize::from(!is_waiting);
-                turns.push(Turn { session: &bound.session, occupant: &seat.occupant, due: repair.due, is_waiting });
+            for seat in &state.seats {
+                let Some(repair) = &seat.repair else { continue };
+                let has_joined = matches!(repair.step, RepairStep::Pause | RepairStep::Archive);
+                let presences = state.view(&seat.occupant).filter(|_| !has_joined).map_or(0, |view| view.listed().len());
+
+                let is_idle = repair.is_idle();
+                let turn = Turn { session: &bound.session, occupant: &seat.occupant, due: repair.due, is_idle, presences };
+                if !is_idle {
+                    running.entry(seat.occupant.domain()).or_default().add(&turn);
+                }
+                turns.push(turn);
             }
         }
         turns.sort_by_key(|turn| turn.due);
 
         let mut again = None;
-        for Turn { session, occupant, due, is_waiting } in turns {
+        for turn in turns {
+            let Turn { session, occupant, due, is_idle, .. } = turn;
             if due > now || self.weight() >= weight_max {
                 return Some(again.map_or(due, |again: u64| again.min(due)));
             }
 
             let running = running.entry(occupant.domain()).or_default();
-            if is_waiting && (*running >= RUNNING_MAX || self.check_outbox(occupant).is_err()) {
+            if is_idle && (!running.has_room_for(&turn) || self.check_outbox(occupant).is_err()) {
                 again = Some(now + AGAIN_AFTER_MS);
             } else if let Some(repairing) = Repairing::of(self, session, occupant) {
-                *running += usize::from(is_waiting);
+                if is_idle {
+                    running.add(&turn);
+                }
                 repairing.take_turn();
             }
         }

@@ -5,7 +5,7 @@ use conclave_accounts::features::remote_rooms::{
 };
 use conclave_xmpp::{BareJid, Encoded, Jid, StanzaName, Timestamp};
 
-use super::proto;
+use super::{proto, views};
 use crate::wire::{Decoded, Undecodable};
 
 pub(super) fn encode(seat: &SeatAbroad) -> proto::SeatAbroad {
@@ -59,6 +59,7 @@ pub(super) fn encode_change(change: &SeatChange) -> proto::seat_change::Change {
         SeatChange::Replace(seat) => To::Replace(encode(seat)),
         SeatChange::Hold(line) => To::Hold(encode_line(line)),
         SeatChange::Release(room, count) => To::Release(proto::Release { room: room.to_string(), count: *count }),
+        SeatChange::View(room, change) => To::View(views::encode_change(room, change)),
     }
 }
 
@@ -68,6 +69,7 @@ pub(super) fn decode_change(change: Option<proto::seat_change::Change>) -> Decod
         From::Replace(seat) => SeatChange::Replace(decode(seat)),
         From::Hold(line) => SeatChange::Hold(decode_line(line)),
         From::Release(release) => SeatChange::Release(BareJid::from_stored(&release.room), release.count),
+        From::View(change) => views::decode_change(change)?,
     })
 }
 
@@ -96,6 +98,7 @@ fn encode_repair(repair: &Repair) -> proto::Repair {
         RepairStep::Features => proto::RepairStep::Features,
         RepairStep::Discovery => proto::RepairStep::Discovery,
         RepairStep::Join => proto::RepairStep::Join,
+        RepairStep::Pause => proto::RepairStep::Pause,
         RepairStep::Archive => proto::RepairStep::Archive,
     };
 
@@ -114,6 +117,9 @@ fn encode_repair(repair: &Repair) -> proto::Repair {
         early_held: repair.early_held,
         is_incomplete: repair.is_incomplete,
         has_warned: repair.has_warned,
+        has_seat: repair.has_seat,
+        awaits_subject: repair.awaits_subject,
+        has_whole_list: repair.has_whole_list,
     }
 }
 
@@ -124,6 +130,7 @@ fn decode_repair(repair: proto::Repair) -> Repair {
         proto::RepairStep::Features => RepairStep::Features,
         proto::RepairStep::Discovery => RepairStep::Discovery,
         proto::RepairStep::Join => RepairStep::Join,
+        proto::RepairStep::Pause => RepairStep::Pause,
         proto::RepairStep::Archive => RepairStep::Archive,
     };
 
@@ -142,5 +149,8 @@ fn decode_repair(repair: proto::Repair) -> Repair {
         early_held: repair.early_held,
         is_incomplete: repair.is_incomplete,
         has_warned: repair.has_warned,
+        has_seat: repair.has_seat,
+        awaits_subject: repair.awaits_subject,
+        has_whole_list: repair.has_whole_list,
     }
 }

@@ -11,7 +11,8 @@ use conclave_accounts::features::pending::{Fallback, Pending, PendingChange, Quo
 use conclave_accounts::features::pep::{Access, Item, LastItem, NodeConfig, Payload};
 use conclave_accounts::features::push::PushRegistration;
 use conclave_accounts::features::remote_rooms::{
-    Cursor, HeldLine, OwnLine, Repair, RepairStep, RoomPassword, SeatAbroad, SeatChange, SeatStage,
+    Cursor, HeldLine, KnownOccupant, OwnLine, OwnPresence, Repair, RepairStep, RoomPassword, RoomView, SeatAbroad, SeatChange,
+    SeatStage, ViewChange,
 };
 use conclave_accounts::features::roster::Contact;
 use conclave_accounts::features::subscription::Subscription;
@@ -178,10 +179,10 @@ fn own_line(d: &mut Dice) -> OwnLine {
 }
 
 fn repair(d: &mut Dice) -> Repair {
-    use RepairStep::{Archive, Discovery, Features, Join, Ping, Waiting};
+    use RepairStep::{Archive, Discovery, Features, Join, Pause, Ping, Waiting};
 
     Repair {
-        step: d.pick([Waiting, Ping, Features, Discovery, Join, Archive]),
+        step: d.pick([Waiting, Ping, Features, Discovery, Join, Pause, Archive]),
         epoch: d.number(),
         request: d.number(),
         began: d.number(),
@@ -195,6 +196,9 @@ fn repair(d: &mut Dice) -> Repair {
         early_held: u32::from(d.flag()),
         is_incomplete: d.flag(),
         has_warned: d.flag(),
+        has_seat: d.flag(),
+        awaits_subject: d.flag(),
+        has_whole_list: d.flag(),
     }
 }
 
@@ -202,8 +206,33 @@ fn held_line(d: &mut Dice) -> HeldLine {
     HeldLine { room: d.bare(), id: d.some(Dice::text), stanza: d.stanza(StanzaName::Message) }
 }
 
+fn known_occupant(d: &mut Dice) -> KnownOccupant {
+    KnownOccupant { nick: d.text(), affiliation: d.text(), digest: d.number(), is_doubted: d.flag() }
+}
+
+fn own_presence(d: &mut Dice) -> OwnPresence {
+    OwnPresence { stanza: d.some(|d| d.stanza(StanzaName::Presence)), asked: d.some(Dice::jid) }
+}
+
+fn view(d: &mut Dice) -> RoomView {
+    let occupants = d.some(|d| d.list(known_occupant).into());
+    RoomView { room: d.bare(), occupants, subject: d.some(Dice::number), own: own_presence(d) }
+}
+
+fn view_change(d: &mut Dice) -> ViewChange {
+    match d.below(6) {
+        0 => ViewChange::Begin(own_presence(d)),
+        1 => ViewChange::Own(own_presence(d)),
+        2 => ViewChange::Subject(d.number()),
+        3 => ViewChange::Put(known_occupant(d)),
+        4 => ViewChange::Remove(d.text()),
+        _ => d.pick([ViewChange::End, ViewChange::Doubt, ViewChange::Unlist]),
+    }
+}
+
 fn seat_change(d: &mut Dice) -> SeatChange {
-    match d.below(3) {
+    match d.below(4) {
+        2 => SeatChange::View(d.bare(), view_change(d)),
         0 => SeatChange::Replace(seat(d)),
         1 => SeatChange::Hold(held_line(d)),
         _ => SeatChange::Release(d.bare(), d.number() as u32),
@@ -216,6 +245,7 @@ fn state(d: &mut Dice) -> SessionState {
         directed: d.list(Dice::jid),
         seats: d.list(seat),
         held_lines: d.list(held_line),
+        views: d.list(view),
         caps: d.text(),
         wanted: d.text(),
         has_carbons: d.flag(),

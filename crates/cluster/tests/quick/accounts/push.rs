@@ -229,6 +229,26 @@ fn a_room_wakes_only_a_member_whose_bookmark_asks_for_all_talk() {
 }
 
 #[test]
+fn the_copy_of_a_remote_room_wakes_a_phone_that_is_not_there_and_still_bounces() {
+    for (autojoin, notify, is_in_room, is_woken) in
+        [("1", "", false, true), ("0", "", false, false), ("1", "<never/>", false, false), ("1", "", true, false)]
+    {
+        let mut world = World::with_phone();
+        world.bookmark("den@far", autojoin, notify);
+        if is_in_room {
+            world.enter_abroad("den@far/Ann");
+        }
+
+        world.arrive("den@far/Puck", "ann@o", "groupchat", "<body>supper</body>");
+        world.settle();
+
+        let outbox = world.homes[0].replica.shard().accounts().outbox();
+        let sent = format!("{:?}", Vec::from_iter(outbox.after(remote::LANE, 0)));
+        assert_eq!([sent.contains("<notification"), sent.contains("service-unavailable")], [is_woken; 2], "{sent}");
+    }
+}
+
+#[test]
 fn the_same_messages_wake_a_parked_phone_and_an_absent_one() {
     let text = "<body>hi</body>";
     let mention = "<mentions xmlns='urn:xmpp:mmn:0'/><store xmlns='urn:xmpp:hints'/>";

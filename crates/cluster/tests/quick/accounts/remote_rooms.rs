@@ -8,7 +8,7 @@ use conclave_cluster::delivery::request::RequestKind;
 use conclave_muc::OwnDomains;
 use conclave_xmpp::{BareJid, Feature, ns};
 
-use super::stanzas::{between, has};
+use super::stanzas::{between, has, set};
 use super::world::{World, after_each_step};
 
 const ANN: &str = "ann/1";
@@ -205,4 +205,25 @@ fn a_seat_from_before_the_feature_level_is_known_from_its_next_message() {
     world.set_level(Feature::RemoteRooms.level());
     world.hear_room(TALK);
     assert_eq!(world.report_gap(None), [SEAT]);
+}
+
+#[test]
+fn a_private_message_is_marked_and_copied_only_to_the_devices_of_its_nick() {
+    let whisper = "<message to='den@far/Puck' type='chat'><body>psst</body></message>";
+    let mut world = federating();
+    world.enter_abroad(SEAT);
+    world.log_in("ann/2");
+    world.ask("ann/2", &set(&format!("<enable xmlns='{}'/>", ns::CARBONS)));
+    world.read(ANN);
+
+    world.ask(ANN, whisper);
+    has(&world.hear_room("<message from='den@far/Puck' to='ann@o/1' type='chat'><body>what</body></message>"), ns::MUC_USER);
+    assert_eq!(world.read("ann/2"), "");
+
+    world.ask("ann/2", &join(SEAT));
+    world.hear_room(&own_presence(SEAT, "").replace("ann@o/1", "ann@o/2"));
+    world.ask(ANN, whisper);
+    let copy = world.read("ann/2");
+    ["<sent ", "psst", ns::MUC_USER].into_iter().for_each(|part| has(&copy, part));
+    assert_eq!(world.data("ann").archive, None);
 }

@@ -3,15 +3,16 @@
 mod far_room;
 mod own_lines;
 mod scene;
+mod whole_rooms;
 
 use conclave_accounts::features::remote_rooms::{Gap, SeatCounts, mark_gapless};
 use conclave_accounts::{RemoteStanza, remote};
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_xmpp::{Feature, ns};
 
-use super::random::Dice;
 use super::remote_rooms::federating;
 use super::stanzas::{between, has, lacks, set};
+use super::world::World;
 use far_room::{FarRoom, ROOM, Reach, SEAT, own_presence};
 use scene::{ANN, Scene};
 
@@ -19,6 +20,12 @@ const UNAVAILABLE: &str = "type='unavailable'";
 
 fn seated() -> Scene {
     Scene::seated_in(FarRoom::default())
+}
+
+fn without_views() -> World {
+    let mut world = federating();
+    world.set_level(Feature::RoomViews.level() - 1);
+    world
 }
 
 #[test]
@@ -32,11 +39,11 @@ fn each_answer_of_the_room_has_its_outcome() {
     let case = |name, in_gap, requests, story| Case { name, in_gap, requests, story };
 
     let cases = [
-        case("seated", |_| {}, "ping discovery page", "0 1 2 3 4 5"),
-        case("asleep", |room| room.relays_pings = true, "ping pong discovery page", "0 1 2 3 4 5"),
+        case("seated", |_| {}, "ping discovery join page", "0 1 2 3 4 5"),
+        case("asleep", |room| room.relays_pings = true, "ping pong discovery join page", "0 1 2 3 4 5"),
         case("bounced", |room| room.is_seated = false, "ping discovery join page", "0 1 2 3 4 5"),
-        case("no archive", |room| room.lacks_archive = true, "ping discovery", "0 1 missing 4 5"),
-        case("wiped", |room| room.expired = 4, "ping discovery page", "0 1 missing 4 5"),
+        case("no archive", |room| room.lacks_archive = true, "ping discovery join", "0 1 missing 4 5"),
+        case("wiped", |room| room.expired = 4, "ping discovery join page", "0 1 missing 4 5"),
         case(
             "bridge",
             |room| (room.is_seated, room.is_bridge) = (false, true),
@@ -45,6 +52,7 @@ fn each_answer_of_the_room_has_its_outcome() {
         ),
         case("banned", |room| (room.is_seated, room.bans_ann) = (false, true), "ping discovery join leave", "0 1 333"),
         case("locked", |room| (room.is_seated, room.password) = (false, Some("new")), "ping discovery join leave", "0 1 333"),
+        case("locked and seated", |room| room.password = Some("new"), "ping discovery join page", "0 1 2 3 4 5"),
         case("destroyed", |room| (room.is_seated, room.is_destroyed) = (false, true), "ping discovery leave", "0 1 333"),
         case("made again", |room| (room.is_seated, room.is_doomed) = (false, true), "ping discovery join leave", "0 1 333"),
     ];
@@ -81,7 +89,7 @@ fn lines_from_the_archive_look_like_live_ones_with_rising_stamps() {
     assert!(stamps.len() == 3 && stamps.is_sorted_by(|earlier, later| earlier < later), "{stamps:?}");
     assert_eq!(between(&heard, "by='den@far' id='", '\''), ["0", "1", "2", "3", "4", "5"]);
     lacks(heard.lines().last().unwrap(), "delay");
-    lacks(&heard, "puck@far");
+    assert_eq!(heard.matches("puck@far").count(), 4, "each line from the archive names its author");
 }
 
 #[test]
@@ -97,8 +105,8 @@ fn a_gap_before_the_first_line_is_filled_from_the_time_of_the_join() {
 }
 
 #[test]
-fn a_join_has_the_password_and_the_caps_but_no_status_text() {
-    let mut scene = Scene::seated_in(FarRoom { password: Some("secret"), ..FarRoom::default() });
+fn a_join_without_a_view_has_the_password_and_the_caps_but_no_status_text() {
+    let mut scene = Scene::joining(without_views(), FarRoom { password: Some("secret"), ..FarRoom::default() });
     let caps = format!("<c xmlns='{}' node='n' ver='v'/>", ns::CAPS);
     scene.world.ask(ANN, &format!("<presence><show>away</show><status>at the doctor's</status>{caps}</presence>"));
     scene.world.checkpoint(0);
@@ -378,7 +386,7 @@ fn repair_during_talk(lost: usize, talk: usize, padding: usize) -> Scene {
     for _ in 0..100 {
         if scene.is_repairing() {
             (0..talk).for_each(|_| scene.say("Puck", &".".repeat(padding)));
-            scene.tick(10);
+            scene.advance();
             scene.pass(usize::MAX);
         }
     }
@@ -420,7 +428,7 @@ fn live_lines_that_cannot_be_held_come_from_the_archive() {
     scene.run();
 
     scene.assert_whole();
-    assert_eq!(scene.room.requests, ["ping", "discovery", "page", "page"]);
+    assert_eq!(scene.room.requests, ["ping", "discovery", "join", "page", "page"]);
 }
 
 #[test]
@@ -530,7 +538,7 @@ fn a_seat_from_an_earlier_level_is_repaired_from_its_next_line_on() {
 
 #[test]
 fn many_seats_are_repaired_sixteen_at_a_time() {
-    let mut world = federating();
+    let mut world = without_views();
     for number in 0..200 {
         world.enter_abroad(&format!("{number}@far/Ann"));
     }
@@ -548,7 +556,7 @@ fn many_seats_are_repaired_sixteen_at_a_time() {
 
         // Each answer brings the next request.
         let features = format!("<query xmlns='{}'><feature var='{}'/></query>", ns::DISCO_INFO, ns::MAM);
-        for payload in [String::new(), features, format!("<fin xmlns='{}'/>", ns::MAM)] {
+        for payload in [String::new(), features, format!("<fin xmlns='{}' complete='true'/>", ns::MAM)] {
             let outbox = world.homes[0].replica.shard().accounts().outbox().clone();
             let requests: Vec<_> = outbox.after(remote::LANE, answered).collect();
             pings.extend(payload.is_empty().then_some(requests.len()));
@@ -565,34 +573,4 @@ fn many_seats_are_repaired_sixteen_at_a_time() {
 
     assert_eq!(pings[..2], [17, 16]);
     assert_eq!(world.homes[0].replica.take_refused().seats, SeatCounts { repairs: 201, ..SeatCounts::default() });
-}
-
-#[test]
-fn no_line_is_lost_or_doubled_whatever_breaks_during_a_repair() {
-    for seed in 0..40 {
-        println!("seed {seed}");
-        let mut dice = Dice::new(seed);
-        let mut scene = Scene::seated_in(FarRoom { password: Some("secret"), ..FarRoom::default() });
-
-        for _ in 0..60 {
-            match dice.below(12) {
-                0 | 1 => scene.talk(dice.pick([1, 1, 3, 20])),
-                2 | 3 => scene.tick(dice.pick([10, 500])),
-                4..=6 => scene.pass(dice.pick([1, 2, 30])),
-                7 | 8 => (0..dice.below(6)).for_each(|_| _ = scene.world.step(dice.below(3))),
-                9 => {
-                    scene.world.checkpoint(0);
-                    scene.world.crash(0);
-                }
-                10 => scene.break_stream(),
-                _ => {
-                    scene.break_stream();
-                    scene.room.is_seated = false;
-                }
-            }
-        }
-
-        scene.wait(5);
-        scene.assert_whole();
-    }
 }

@@ -1,11 +1,11 @@
 //! Ann, her home, and the stream from the far room.
 
-use conclave_accounts::features::remote_rooms::Gap;
+use conclave_accounts::features::remote_rooms::{Gap, RepairStep};
 use conclave_accounts::{Content, RemoteStanza, remote};
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_xmpp::{Stanza, ns};
+use conclave_xmpp::{Element, Stanza, ns, stanza_text};
 
-use super::far_room::{FarRoom, ROOM, SEAT};
+use super::far_room::{FarRoom, ROOM, SEAT, Sight};
 use crate::accounts::remote_rooms::federating;
 use crate::accounts::stanzas::bodies;
 use crate::accounts::world::World;
@@ -22,6 +22,8 @@ pub struct Scene {
     taken: u64,
     /// What Ann has got since her join.
     inbox: String,
+    /// What she has got with the join.
+    welcome: String,
 }
 
 impl Scene {
@@ -30,12 +32,12 @@ impl Scene {
     }
 
     pub fn joining(world: World, room: FarRoom) -> Scene {
-        let mut scene = Scene { world, room, taken: 0, inbox: String::new() };
+        let mut scene = Scene { world, room, taken: 0, inbox: String::new(), welcome: String::new() };
         scene.join();
         scene.run();
 
         assert!(scene.heard().contains("110"));
-        scene.inbox.clear();
+        scene.welcome = std::mem::take(&mut scene.inbox);
         scene.room.requests.clear();
         scene
     }
@@ -106,6 +108,7 @@ impl Scene {
 
     /// Gives the room the stanzas that the home has committed.
     pub fn serve(&mut self) {
+        self.room.now = self.world.context.now;
         for envelope in self.world.homes[0].replica.shard().accounts().outbox().after(remote::LANE, self.taken) {
             let (Content::Stanza(stanza) | Content::Unavailable(stanza)) = &envelope.content else { panic!("{envelope:?}") };
             self.room.take(&Stanza::from_text(&stanza.for_receiver(envelope.to[0].as_str())).unwrap());
@@ -130,7 +133,7 @@ impl Scene {
     pub fn await_request(&mut self, request: &str) {
         for _ in 0..ROUNDS_MAX {
             self.pass(usize::MAX);
-            self.tick(10);
+            self.advance();
             if self.room.requests.last() == Some(&request) {
                 return;
             }
@@ -138,11 +141,23 @@ impl Scene {
         panic!("no {request} in {:?}", self.room.requests);
     }
 
+    /// Lets a moment pass, or a second of the pause before the first query.
+    pub fn advance(&mut self) {
+        self.world.settle();
+        self.tick(if self.is_pausing() { 1000 } else { 10 });
+    }
+
+    fn is_pausing(&self) -> bool {
+        let sessions = self.world.homes[0].replica.shard().accounts().iter();
+        let seats = sessions.flat_map(|bound| bound.state.iter()).flat_map(|state| &state.seats);
+        seats.filter_map(|seat| seat.repair.as_ref()).any(|repair| repair.step == RepairStep::Pause)
+    }
+
     /// Runs until the stream stays empty.
     pub fn run(&mut self) {
         for _ in 0..ROUNDS_MAX {
-            self.tick(10);
-            if self.room.stream.is_empty() {
+            self.advance();
+            if self.room.stream.is_empty() && !self.is_pausing() {
                 return;
             }
             while !self.room.stream.is_empty() {
@@ -173,10 +188,34 @@ impl Scene {
             Some(body) if body.contains("may be missing") => Some("missing".to_owned()),
             Some(body) if body.contains("cannot be reached") => Some("unreachable".to_owned()),
             Some(body) => Some(body.trim_start_matches("line ").trim_end_matches('.').to_owned()),
+            None if stanza.contains("<subject") || stanza.contains("<composing") || stanza.contains("'303'") => None,
+            None if stanza.starts_with("<presence") && !stanza.contains("'110'") && !stanza.contains("error") => None,
             None if stanza.contains("type='unavailable'") => Some(if stanza.contains("333") { "333" } else { "out" }.to_owned()),
             None => (!stanza.starts_with("<presence") || stanza.contains("error")).then(|| stanza.to_owned()),
         };
         self.heard().lines().filter_map(word).collect::<Vec<_>>().join(" ")
+    }
+
+    /// The room as Ann's client shows it.
+    pub fn sight(&mut self) -> Sight {
+        let mut sight = Sight::default();
+        for text in (self.welcome.clone() + &self.heard()).lines() {
+            let stanza = stanza_text::element(text.as_bytes()).unwrap();
+            let nick = stanza.attribute("from").unwrap().split_once('/').unwrap_or_default().1.to_owned();
+            let text_of = |name| stanza.child(name, ns::CLIENT).map(Element::text);
+
+            match (stanza.name(), stanza.attribute("type"), text.contains("'110'")) {
+                ("presence", None, true) => {
+                    assert!(sight.nick.is_empty() || sight.nick == nick, "{} becomes {nick} without status 303", sight.nick);
+                    sight.nick = nick;
+                }
+                ("presence", Some("unavailable"), true) => assert_eq!(std::mem::take(&mut sight.nick), nick),
+                ("presence", None, false) => _ = sight.others.insert(nick, text_of("status").unwrap()),
+                ("presence", Some("unavailable"), false) => _ = sight.others.remove(&nick),
+                _ => sight.subject = text_of("subject").unwrap_or(sight.subject),
+            }
+        }
+        sight
     }
 
     /// Checks that Ann has got each line once and in order, and nothing else but presences.
