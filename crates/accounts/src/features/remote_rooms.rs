@@ -151,13 +151,21 @@ enum Sign {
     Refusal,
 }
 
-/// Takes a stanza of a server that repeats unacknowledged stanzas. If it confirms a join, it gets a mark for the account's home.
+/// Takes a stanza of a server that repeats unacknowledged stanzas. A room's presence gets a mark, by which the gateway and the
+/// account's home know that its seat needs no repairs.
 pub fn mark_gapless(stanza: &mut Stanza) {
-    if sign_of(stanza) == Some(Sign::OwnPresence)
+    if (sign_of(stanza) == Some(Sign::OwnPresence) || lists_occupant(stanza))
         && let Stanza::Presence(presence) = stanza
     {
         presence.payloads.push(Element::new("repeats", ns::REPEATS));
     }
+}
+
+/// Whether this is the presence of another occupant, for a seat that can be repaired. If one is lost, the repair would take that
+/// occupant for gone.
+pub fn lists_occupant(stanza: &Stanza) -> bool {
+    let has = |name, namespace| stanza.payloads().iter().any(|payload| payload.is(name, namespace));
+    sign_of(stanza) == Some(Sign::OtherPresence) && has("x", ns::MUC_USER) && !has("repeats", ns::REPEATS)
 }
 
 impl Decision {

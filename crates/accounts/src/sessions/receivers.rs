@@ -123,6 +123,10 @@ pub(crate) fn relayed_abroad(from: &Jid, stanza: &Stanza, directory: &dyn Accoun
 /// with a known id for a duplicate. Nor may a client date a message in the name of the server (XEP-0203 §5).
 fn without_servers_words(stanza: &Stanza, is_local: impl Fn(&Jid) -> bool, keeps_results: bool) -> Stanza {
     let mut stanza = stanza.clone();
+    if let Stanza::Presence(presence) = &mut stanza {
+        // That is the gateway's word to the home.
+        presence.payloads.retain(|payload| !payload.is("repeats", ns::REPEATS));
+    }
     if let Stanza::Message(message) = &mut stanza {
         message.payloads.retain(|payload| {
             let (name, namespace) = (payload.name(), payload.namespace());

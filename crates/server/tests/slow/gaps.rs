@@ -27,6 +27,10 @@ fn join(desk: &mut RawClient) {
 
 fn admit(bridge: &mut RawClient) {
     bridge.until(MUC);
+    confirm(bridge);
+}
+
+fn confirm(bridge: &mut RawClient) {
     bridge.send(&format!("<presence {ROUTE}><x xmlns='{}'><status code='110'/></x></presence>", ns::MUC_USER));
 }
 
@@ -52,7 +56,15 @@ struct Query {
 fn next_query(bridge: &mut RawClient) -> Query {
     loop {
         let id = next_request(bridge);
-        let text = bridge.until("</iq>");
+
+        // Only the IQs have a type.
+        let head = bridge.until(">");
+        if !head.contains("type=") {
+            confirm(bridge);
+            continue;
+        }
+
+        let text = head + &bridge.until("</iq>");
         if text.contains("queryid") {
             return Query { id, text };
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_accounts::RemoteStanza;
-use conclave_accounts::features::remote_rooms::moves_cursor;
+use conclave_accounts::features::remote_rooms::{lists_occupant, moves_cursor};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::gateway::domain_session;
 use conclave_cluster::gateway::gaps::{Preparation, Report};
@@ -30,6 +30,8 @@ const RETRY_EVERY: Duration = Duration::from_secs(1);
 pub(super) struct Line {
     domain: BareJid,
     shard: u16,
+    /// If not, it is an occupant's presence. The loss of one is a gap too, but it can hide none.
+    moves_cursor: bool,
 }
 
 impl Gateway {
@@ -85,16 +87,21 @@ impl Gateway {
         }
     }
 
-    /// `None` unless the stanza is a line for a seat that can be repaired.
+    /// `None` unless the stanza is a line or an occupant's presence, for a seat that can be repaired.
     pub(super) fn line_of(&self, RemoteStanza { from, to, stanza }: &RemoteStanza) -> Option<Line> {
-        let is_line = moves_cursor(stanza) && to.domain() == self.domains.accounts.as_str();
-        (is_line && self.hub.service().has(Feature::SeatRepairs))
-            .then(|| Line { domain: BareJid::from_stored(from.domain()), shard: self.hub.shard_of(&to.to_bare()) })
+        let moves_cursor = moves_cursor(stanza);
+        let needs = if moves_cursor { Some(Feature::SeatRepairs) } else { lists_occupant(stanza).then_some(Feature::RoomViews) }?;
+
+        (to.domain() == self.domains.accounts.as_str() && self.hub.service().has(needs)).then(|| Line {
+            domain: BareJid::from_stored(from.domain()),
+            shard: self.hub.shard_of(&to.to_bare()),
+            moves_cursor,
+        })
     }
 
     /// Whether the line would pass the report of a gap.
     pub(super) fn would_hide_gap(&self, line: &Line) -> bool {
-        self.gaps.locked().is_unreported(&line.domain, line.shard)
+        line.moves_cursor && self.gaps.locked().is_unreported(&line.domain, line.shard)
     }
 
     /// Notes the gap that a refused line leaves. The next retry reports it, so a flood costs each shard one report a second.

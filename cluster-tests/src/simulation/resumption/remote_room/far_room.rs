@@ -15,6 +15,7 @@ pub struct FarRoom {
     pub seats: Vec<Seat>,
     /// The time of each line. Its position is its text and its id.
     pub lines: Vec<Timestamp>,
+    /// Of devices that had no seat.
     pub joins: usize,
 }
 
@@ -55,7 +56,7 @@ impl FarRoom {
     }
 
     fn admit(&mut self, RemoteStanza { from, to, .. }: &RemoteStanza) {
-        self.joins += 1;
+        self.joins += usize::from(self.seats.iter().all(|seat| seat.device != *from));
         self.seats.retain(|seat| seat.device != *from);
         self.seats.push(Seat { device: from.clone(), occupant: to.clone() });
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use conclave_xmpp::{Element, Feature, Jid, Session, Stanza, Timestamp, ns};
 
 use super::archive::is_result_for_repair;
-use super::{SEATS_MAX, SeatAbroad, SeatStage, Sign, is_line, sign_of};
+use super::{SEATS_MAX, SeatAbroad, SeatStage, is_line};
 use crate::Decision;
 
 /// A longer stanza id counts as none. UUIDs and hashes fit.
@@ -50,11 +50,9 @@ fn is_surely_archived(line: &Stanza) -> bool {
     is_text && !line.payloads().iter().any(forbids_storing)
 }
 
-/// Whether the loss of this stanza is a gap. A later line would move the cursor past a lost one, live or from a repair's query. And
-/// a repair would take an occupant whose presence is lost for gone.
+/// Whether this is a line of a room, live or from a repair's query. If one is lost, a later one would move the cursor past it.
 pub fn moves_cursor(stanza: &Stanza) -> bool {
-    let is_of_occupant = || stanza.payloads().iter().any(|payload| payload.is("x", ns::MUC_USER));
-    is_line(stanza) || is_result_for_repair(stanza) || (sign_of(stanza) == Some(Sign::OtherPresence) && is_of_occupant())
+    is_line(stanza) || is_result_for_repair(stanza)
 }
 
 /// Moves the cursor past a line that the session is about to get.

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use conclave_xmpp::{BareJid, Encoded, Jid, Stanza};
 
 use super::cursor::{Cursor, shows_no_archive, stanza_id};
-use super::views::subject_digest;
 use super::{Repairing, SeatChange, is_same_room};
 use crate::RemoteStanza;
 use crate::sessions::relayed_abroad;
@@ -41,7 +40,8 @@ impl Repairing<'_> {
     /// held lines, and the notice stands in its place.
     pub(super) fn hold(&mut self, from: &Jid, line: &Stanza) {
         // The subject of a join does not stand where the archive has it.
-        let id = stanza_id(from, line).filter(|_| subject_digest(line).is_none());
+        let ends_join = self.ends_join(from, line);
+        let id = stanza_id(from, line).filter(|_| !ends_join);
         let held = self.held_lines();
 
         // Prosody repeats its unacknowledged stanzas on the next stream. The client has all of them up to the cursor.

@@ -22,6 +22,7 @@ impl Repairing<'_> {
     }
 
     pub(super) fn join_room(mut self) {
+        self.repair.awaits_subject = false;
         self.repair.has_whole_list = false;
         if self.has_list() {
             self.change_view(ViewChange::Doubt);
@@ -48,8 +49,13 @@ impl Repairing<'_> {
 
     /// Takes a presence that is no error. Returns true if the client must not get it.
     pub(super) fn takes_presence(mut self, from: &Jid, stanza: &Stanza, presence: &Presence) -> bool {
+        // The room's own presence has its avatar, and can precede the subject.
+        if from.resource().is_none() {
+            return false;
+        }
+
         let is_available = presence.kind == PresenceKind::Available;
-        let is_own = is_available && (sign_of(stanza) == Some(Sign::OwnPresence) || from.is_same(self.wanted_address()));
+        let is_own = is_available && (sign_of(stanza) == Some(Sign::OwnPresence) || from.is_same(&self.seat.occupant));
         let is_joining = self.repair.step == RepairStep::Join;
 
         // The room was destroyed after its discovery, and our join has made a new one.
@@ -78,15 +84,20 @@ impl Repairing<'_> {
         is_known
     }
 
-    /// Takes a line. The subject that follows the own presence ends the list of occupants (XEP-0045 §7.1).
-    pub(super) fn note_end_of_join(&mut self, from: &Jid, line: &Stanza) {
-        let is_awaited = std::mem::take(&mut self.repair.awaits_subject) && views::subject_digest(line).is_some();
-        let Some(view) = self.view().filter(|_| is_awaited) else { return };
+    /// Takes a line, and returns whether it is the subject of a join. That ends the list of occupants (XEP-0045 §7.1).
+    pub(super) fn ends_join(&mut self, from: &Jid, line: &Stanza) -> bool {
+        let is_awaited = std::mem::take(&mut self.repair.awaits_subject);
+        if views::subject_digest(line).is_none() {
+            return false;
+        }
+
+        let is_delayed = line.payloads().iter().any(|payload| payload.is("delay", ns::DELAY));
+        let Some(view) = self.view().filter(|_| is_awaited) else { return is_delayed };
 
         // MongooseIM answers an occupant with its own presence alone, and somebody may change the subject just then.
-        let is_old = view.has(from, line) || line.payloads().iter().any(|payload| payload.is("delay", ns::DELAY));
         let has_others = view.listed().iter().filter(|occupant| !occupant.is_doubted).count() > 1;
-        self.repair.has_whole_list = is_old || has_others;
+        self.repair.has_whole_list = is_delayed || view.has(from, line) || has_others;
+        self.repair.has_whole_list
     }
 
     /// Sends a leave for each occupant that the room has not listed.
@@ -96,7 +107,11 @@ impl Repairing<'_> {
         for gone in view.listed().iter().filter(|occupant| occupant.is_doubted) {
             // A client would stop encrypting for a member whose leave has no affiliation.
             let item = Element::new("item", ns::MUC_USER).with("affiliation", &gone.affiliation).with("role", "none");
-            self.deliver(&Jid::from_stored(&format!("{}/{}", view.room, gone.nick)), &leave([item]));
+            self.send_to_client(&Jid::from_stored(&format!("{}/{}", view.room, gone.nick)), &leave([item]));
+        }
+
+        if view.listed().iter().any(|occupant| occupant.is_doubted) {
+            self.change_view(ViewChange::RemoveDoubted);
         }
     }
 

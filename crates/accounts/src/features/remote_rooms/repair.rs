@@ -207,7 +207,6 @@ impl<'a> Repairing<'a> {
                 self.decision.post(&self.session.jid, [from.clone()], &Content::Stanza(iq.result(None)));
             }
             (_, Some(Sign::Talk)) => {
-                self.note_end_of_join(from, stanza);
                 self.hold(from, stanza);
                 self.note_talk();
             }
@@ -385,7 +384,10 @@ impl<'a> Repairing<'a> {
             return;
         }
         views::note_shown(self.decision, self.session, from, line);
+        self.send_to_client(from, line);
+    }
 
+    pub fn send_to_client(&mut self, from: &Jid, line: &Stanza) {
         let encoded = relayed_abroad(from, line, &*self.decision.at.directory);
         // An error is for a room that the session has left, and such a room needs none.
         let _ = self.decision.deliver_to_session(from, &self.session.jid, line, &encoded);

@@ -78,6 +78,8 @@ pub enum ViewChange {
     Remove(Arc<str>),
     /// Doubts all occupants.
     Doubt,
+    /// Removes the doubted occupants.
+    RemoveDoubted,
     /// Forgets the occupants until the client's next join.
     Unlist,
 }
@@ -146,6 +148,7 @@ impl ViewChange {
             }),
             ViewChange::Remove(nick) => edit_list(&|list| list.retain(|known| known.nick != *nick)),
             ViewChange::Doubt => edit_list(&|list| list.iter_mut().for_each(|known| known.is_doubted = true)),
+            ViewChange::RemoveDoubted => edit_list(&|list| list.retain(|known| !known.is_doubted)),
             ViewChange::Unlist => view.occupants = None,
             ViewChange::Own(own) => view.own = own.clone(),
             ViewChange::Subject(subject) => view.subject = Some(*subject),
@@ -158,7 +161,9 @@ impl ViewChange {
             ViewChange::Begin(own) | ViewChange::Own(own) => own.bytes(),
             ViewChange::Put(occupant) => occupant.bytes(),
             ViewChange::Remove(nick) => nick.len(),
-            ViewChange::End | ViewChange::Subject(_) | ViewChange::Doubt | ViewChange::Unlist => FIELD_BYTES,
+            ViewChange::End | ViewChange::Subject(_) | ViewChange::Doubt | ViewChange::RemoveDoubted | ViewChange::Unlist => {
+                FIELD_BYTES
+            }
         }
     }
 }

@@ -37,6 +37,7 @@ pub(super) fn encode_change(room: &BareJid, change: &ViewChange) -> proto::ViewC
         ViewChange::Put(occupant) => Change::Put(encode_occupant(occupant)),
         ViewChange::Remove(nick) => Change::Remove(nick.to_string()),
         ViewChange::Doubt => Change::Doubt(proto::Nothing {}),
+        ViewChange::RemoveDoubted => Change::RemoveDoubted(proto::Nothing {}),
         ViewChange::Unlist => Change::Unlist(proto::Nothing {}),
     };
     proto::ViewChange { room: room.to_string(), change: Some(change) }
@@ -51,6 +52,7 @@ pub(super) fn decode_change(proto::ViewChange { room, change }: proto::ViewChang
         Change::Put(occupant) => ViewChange::Put(decode_occupant(occupant)),
         Change::Remove(nick) => ViewChange::Remove(nick.into()),
         Change::Doubt(_) => ViewChange::Doubt,
+        Change::RemoveDoubted(_) => ViewChange::RemoveDoubted,
         Change::Unlist(_) => ViewChange::Unlist,
     };
     Ok(SeatChange::View(BareJid::from_stored(&room), change))

@@ -226,7 +226,7 @@ fn view_change(d: &mut Dice) -> ViewChange {
         2 => ViewChange::Subject(d.number()),
         3 => ViewChange::Put(known_occupant(d)),
         4 => ViewChange::Remove(d.text()),
-        _ => d.pick([ViewChange::End, ViewChange::Doubt, ViewChange::Unlist]),
+        _ => d.pick([ViewChange::End, ViewChange::Doubt, ViewChange::RemoveDoubted, ViewChange::Unlist]),
     }
 }
 

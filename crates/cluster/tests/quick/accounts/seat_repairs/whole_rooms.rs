@@ -8,6 +8,7 @@ use super::seated;
 use crate::accounts::random::Dice;
 use crate::accounts::stanzas::{between, has};
 
+const NICKS_AT_START: [&str; 2] = ["Elf0", "Elf1"];
 const NICKS: [&str; 4] = ["Bottom", "Flute", "Quince", "Snug"];
 
 fn among(count: usize, habits: Habits) -> Scene {
@@ -92,6 +93,44 @@ fn a_change_of_nick_outlasts_the_loss_of_its_request_or_its_answer() {
 }
 
 #[test]
+fn the_holder_of_a_wanted_nick_is_not_taken_for_the_user() {
+    let mut scene = among(1, Habits::default());
+    ask_for_nick(&mut scene, "Elf0");
+    scene.serve();
+    scene.break_stream();
+    scene.await_request("ping");
+    scene.room.show("Elf0", Some("asleep"));
+    scene.run();
+
+    assert_eq!(scene.sight(), scene.room.sight);
+}
+
+#[test]
+fn the_list_of_a_join_before_a_failover_says_nothing_of_the_next_join() {
+    let mut scene = among(2, Habits { lists_only_once: true, ..Habits::default() });
+    scene.lose(1);
+    scene.room.is_seated = false;
+    scene.await_request("join");
+    scene.world.crash(0);
+    scene.run();
+
+    assert_eq!(scene.sight(), scene.room.sight);
+}
+
+#[test]
+fn the_avatar_of_the_room_may_precede_the_subject() {
+    let mut scene = among(1, Habits::default());
+    scene.room.show("Elf0", None);
+    scene.break_stream();
+    scene.await_request("join");
+
+    let place = scene.room.stream.len() - 1;
+    scene.room.stream.insert(place, format!("<presence from='{ROOM}' to='ann@o/1'><status/></presence>"));
+    scene.run();
+    has(&scene.heard(), "type='unavailable'");
+}
+
+#[test]
 fn an_empty_page_that_is_not_complete_brings_the_notice() {
     let mut scene = among(0, Habits { page_max: Some(0), ..Habits::default() });
     scene.lose(1);
@@ -173,6 +212,7 @@ fn nothing_is_lost_doubled_or_stale_whatever_breaks_during_a_repair() {
 
         let sight = scene.sight();
         assert_eq!(sight.nick, scene.room.sight.nick);
+        assert!(NICKS_AT_START.iter().all(|nick| sight.others.contains_key(*nick)), "a leave is made up: {sight:?}");
         if !habits.lists_only_once {
             assert_eq!(sight, scene.room.sight);
         }
