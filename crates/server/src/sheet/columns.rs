@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 
 use super::statuses::{is_plain_status, is_status_heading};
 use super::{FULL_NAME, Header, NAME, Record, Sheet, heading};
-use crate::http::api::schema::SheetText;
 
 const LOGIN_NAME: [&str; 2] = ["loginname", "samaccountname"];
 
@@ -37,27 +36,27 @@ pub struct ChosenColumns {
     /// The column of login names. Of an address, the part before the @ counts
     #[arg(id = "login_column", long = "login-column", value_name = "HEADING", requires = "from")]
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<SheetText>")]
+    #[schemars(extend("example" = "login"))]
     pub login: Option<String>,
     /// The column of full names. Several are joined, such as first and last name
     #[arg(id = "full_name_column", long = "full-name-column", value_name = "HEADING", requires = "from")]
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<Vec<SheetText>>", extend("example" = []))]
+    #[schemars(extend("example" = []))]
     pub full_name: Option<Vec<String>>,
     /// The column of mail addresses
     #[arg(id = "mail_column", long = "mail-column", value_name = "HEADING", requires = "from")]
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<SheetText>")]
+    #[schemars(extend("example" = "login"))]
     pub mail: Option<String>,
     /// A column of groups
     #[arg(id = "groups_column", long = "groups-column", value_name = "HEADING", requires = "from")]
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<Vec<SheetText>>", extend("example" = []))]
+    #[schemars(extend("example" = []))]
     pub groups: Option<Vec<String>>,
     /// A column that says who is active
     #[arg(id = "status_column", long = "status-column", value_name = "HEADING", requires = "from")]
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<Vec<SheetText>>", extend("example" = []))]
+    #[schemars(extend("example" = []))]
     pub status: Option<Vec<String>>,
 }
 

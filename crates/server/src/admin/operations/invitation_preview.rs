@@ -16,7 +16,7 @@ use super::teams::{WhichGroup, confirmed_meta};
 use super::{in_time, logins};
 use crate::admin::{AdminContext, AdminError, AdminResult, Query};
 use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{CsvText, GroupId, RowStateName, SheetText};
+use crate::http::api::schema::{CsvText, GroupId, RowStateName, SheetText, restrict_texts};
 use crate::sheet::Row;
 use crate::sheet::columns::ChosenColumns;
 use crate::sheet::invitees::{self, Invitee, Invitees};
@@ -95,7 +95,7 @@ pub struct PreviewInvitations {
     #[schemars(with = "CsvText")]
     pub csv: String,
     #[serde(default, skip_serializing_if = "ChosenColumns::is_empty")]
-    #[schemars(extend("example" = {}))]
+    #[schemars(transform = restrict_texts, extend("example" = {}))]
     pub columns: ChosenColumns,
     /// Further statuses that mean active, each as `HEADING=CELL`
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -125,6 +125,16 @@ fn text(max: usize) -> Schema {
     json_schema!({"type": "string", "minLength": 1, "maxLength": max, "pattern": PATTERN})
 }
 
+/// For an object of a lower layer, whose fields are strings or arrays of them. Allows only the characters that XMPP does.
+pub fn restrict_texts(object: &mut Schema) {
+    let Some(Value::Object(fields)) = object.get_mut("properties") else { return };
+
+    for field in fields.values_mut() {
+        let text = if type_of(field) == "array" { &mut field["items"] } else { field };
+        text["pattern"] = PATTERN.into();
+    }
+}
+
 fn address() -> Schema {
     let mut schema = text(JID_CHARS_MAX);
     schema.insert(LOGGED.to_owned(), true.into());
