@@ -61,7 +61,7 @@ pub struct OwnPresence {
     pub asked: Option<Jid>,
 }
 
-/// A change of one view. Only `Begin` has an effect if there is none.
+/// A change of one view. A session without a view of the room ignores all but `Begin`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ViewChange {
     /// The client joins, and knows nothing yet.
