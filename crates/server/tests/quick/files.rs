@@ -113,6 +113,29 @@ fn a_file_waits_in_the_trash_once_no_room_has_its_uploaders_link() {
 }
 
 #[test]
+fn a_purge_takes_and_names_its_senders_file_whose_links_were_not_counted() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = serve(dir.path(), "", &[]);
+    let (mut client, web) = (uploader(&node), web(&node));
+    let [uncounted, counted] = [(); 2].map(|()| client.upload(web, b"note"));
+
+    for room in ["hall", "garden"] {
+        node.admin().run(&format!("room create {room}")).success();
+        client.enter(room, "User");
+        client.say(room, &counted.url);
+    }
+    (0..100).for_each(|line| client.say("garden", &format!("{line} {}", uncounted.url)));
+    client.say("hall", &uncounted.url);
+
+    let purged = node.admin().run("room purge hall --sender user --since 2h --yes").success();
+    uncounted.get(web).is(404, "no such file");
+    counted.get(web).has(b"note");
+
+    node.admin().succeeds(&format!("trash undo {}", between(&purged, "`conclave trash undo ", "`")), "its link works again");
+    uncounted.get(web).has(b"note");
+}
+
+#[test]
 fn chunks_must_fill_their_slot_exactly() {
     let dir = tempfile::tempdir().unwrap();
     let node = serve(dir.path(), "", &[]);

@@ -1,6 +1,7 @@
 //! Lists or retracts the messages of one sender in all rooms, a step at a time. The node keeps no state between the steps, and a
 //! retracted message has no sender. So any node can take the next step, and repeating one is safe.
 
+mod files;
 mod places;
 mod scan;
 mod undelivered;
@@ -77,6 +78,9 @@ pub struct PurgePage {
     /// Whether this call has wiped the undelivered direct messages too. The first call without `room` does
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_wiped_undelivered: bool,
+    /// The ids in the trash of the sender's files whose links were not counted, so that other messages may still link them
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub trashed_files: Vec<String>,
     #[serde(flatten)]
     pub end: StepEnd,
 }
@@ -148,7 +152,8 @@ impl Operation for Purge {
 
     fn effect(page: &PurgePage) -> Effect {
         let count = page.retracted.len();
-        Effect { detail: Some(format!("{count} retracted")), ..Effect::unless(count == 0 && !page.has_wiped_undelivered) }
+        let is_void = count == 0 && !page.has_wiped_undelivered && page.trashed_files.is_empty();
+        Effect { detail: Some(format!("{count} retracted")), ..Effect::unless(is_void) }
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<PurgePage> {
@@ -159,37 +164,34 @@ impl Operation for Purge {
 
         let mut scan = Scan::begin(self.messages.clone(), RETRACTIONS_MAX, context.node()).await?;
         let has_wiped_undelivered = undelivered::wipe(&self.messages, context.node()).await?;
+        let end = StepEnd { failures: Vec::new(), next: None };
+        let mut page = PurgePage { retracted: Vec::new(), has_wiped_undelivered, trashed_files: Vec::new(), end };
         if self.only_undelivered {
-            let end = StepEnd { failures: Vec::new(), next: None };
-            return Ok(PurgePage { retracted: Vec::new(), has_wiped_undelivered, end });
+            return Ok(page);
         }
 
-        let mut retracted = Vec::new();
-        let outcome = retract_all(&mut scan, self.reason, &mut retracted, context.node()).await;
+        let outcome = retract_all(&self, &mut scan, &mut page, context.node()).await;
 
         // The caller must learn what is gone. Its next step meets the outage again.
-        if retracted.is_empty() {
+        if page.retracted.is_empty() && page.trashed_files.is_empty() {
             outcome?;
         }
-        Ok(PurgePage { retracted, has_wiped_undelivered, end: scan.end() })
+        Ok(PurgePage { end: scan.end(), ..page })
     }
 }
 
-async fn retract_all(
-    scan: &mut Scan<'_>,
-    reason: Option<String>,
-    retracted: &mut Vec<RetractedMessage>,
-    node: &Node,
-) -> Result<(), AdminError> {
+async fn retract_all(purge: &Purge, scan: &mut Scan<'_>, page: &mut PurgePage, node: &Node) -> Result<(), AdminError> {
     while let Some((place, message)) = scan.next().await? {
+        page.trashed_files.extend(files::trash_uncounted(&message, node).await?);
+
         let id = message.id.unwrap_or_default();
-        let request = place.ask(ServiceRequest::Retract { id: id.clone(), reason: reason.clone(), is_purge: true });
+        let request = place.ask(ServiceRequest::Retract { id: id.clone(), reason: purge.reason.clone(), is_purge: true });
         let room = place.room;
         let asked = in_time(async { Ok(room_actions::ask_once(&node.hub, &room, &request).await) });
         let (answer, ()) = tokio::join!(asked, sleep(RETRACTION_INTERVAL));
 
         match answer?.map_err(|why| why.refusal(&room)) {
-            Ok(_) => retracted.push(RetractedMessage { room: room.to_string(), id }),
+            Ok(_) => page.retracted.push(RetractedMessage { room: room.to_string(), id }),
             Err(error) if error.reason == Reason::Unavailable => return Err(error),
             Err(error) => scan.note_failure(&room, Some(id), error),
         }

@@ -132,6 +132,10 @@ impl PurgeArgs {
             complain(&"the sender's undelivered direct messages of that period are wiped at their recipients");
         }
 
+        for id in &page.trashed_files {
+            print(out, &format!("a linked file waits in the trash; if other messages need it, run `conclave trash undo {id}`"))?;
+        }
+
         totals.messages += page.retracted.len();
         if let Some(last) = page.retracted.last() {
             print(out, &format!("retracted {} so far, now in {}", totals.messages, last.room))?;

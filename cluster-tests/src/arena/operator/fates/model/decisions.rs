@@ -104,7 +104,7 @@ impl Model {
         }
 
         for index in &surely_stored {
-            self.end_linked_file(*index);
+            self.end_linked_file(*index, cause);
         }
         for index in indexes.iter().filter(|index| !surely_stored.contains(index)) {
             self.doubt_linked_file(*index);
@@ -131,10 +131,21 @@ impl Model {
         }
     }
 
-    fn end_linked_file(&mut self, index: usize) {
+    fn end_linked_file(&mut self, index: usize, cause: Cause) {
         let Some(file) = self.own_file(index) else { return };
         let wiped = &self.copies[index];
         let Some(author) = wiped.message().map(|message| message.author) else { return };
+
+        let is_counted = self.holders[file].file().is_some_and(|file| file.has_counted_links);
+        if !is_counted && !self.awaits_upgrade {
+            let is_purged_from_room = cause == PURGED && self.holders[wiped.holder].room().is_some();
+            if is_purged_from_room && self.holders[author].is_kept() {
+                self.holders[file].standing.hide(Wait::since(self.hour, UNLINKED));
+            } else if is_purged_from_room {
+                self.doubt_linked_file(index);
+            }
+            return;
+        }
 
         let is_other_link = |copy: &&ItemCopy| {
             let has_link = copy.message().is_some_and(|message| message.link == Some(file) && message.author == author);
@@ -142,11 +153,6 @@ impl Model {
         };
         let others: Vec<&ItemCopy> = self.copies.iter().filter(is_other_link).collect();
         if others.iter().any(|copy| copy.born == wiped.born && self.fate_in(Source::Reader, copy) == Fate::Kept) {
-            return;
-        }
-
-        let is_counted = self.holders[file].file().is_some_and(|file| file.has_counted_links);
-        if !is_counted && !self.awaits_upgrade {
             return;
         }
 
