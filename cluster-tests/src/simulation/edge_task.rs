@@ -245,7 +245,7 @@ impl EdgeTask {
 
         let jid = FullJid::parse("node@example.org/own").expect("it is a full JID");
         let session = Session { jid, id: self.own_session() };
-        self.ask(Request { session, generation: 0, login_version: 0, number, floor: number, kind }, net);
+        self.ask(Request { session, generation: 0, login_version: 0, stream: None, number, floor: number, kind }, net);
         number
     }
 

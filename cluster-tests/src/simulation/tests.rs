@@ -70,6 +70,7 @@ trials! {
     a_backend_reads_and_guards_while_everything_goes_wrong
     a_list_silences_and_changes_no_room
     seats_follow_the_settings_whatever_meta_a_home_has
+    a_member_reads_exactly_what_follows_its_admission
     groups_survive_failovers_old_meta_and_restores
     destroyed_rooms_wait_in_the_trash
     jobs_fail_while_rooms_are_destroyed

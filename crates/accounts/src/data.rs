@@ -198,6 +198,7 @@ impl AccountData {
             has_blocklist: !self.blocked.entries().is_empty(),
             push_sessions: self.pushes.entries().iter().filter_map(|(_, registration)| registration.session).collect(),
             rooms: None,
+            has_carbons: false,
         }
     }
 
@@ -205,7 +206,8 @@ impl AccountData {
     pub fn profile_for(&self, bound: &BoundSession) -> Profile {
         let profile = self.profile();
         let rooms = profile.push_sessions.contains(&bound.session.id).then(|| push::phone_rooms(self, bound));
-        Profile { rooms: rooms.filter(|rooms| *rooms != PhoneRooms::default()).map(Arc::new), ..profile }
+        let rooms = rooms.filter(|rooms| *rooms != PhoneRooms::default()).map(Arc::new);
+        Profile { rooms, has_carbons: bound.is(|state| state.has_carbons), ..profile }
     }
 }
 
@@ -224,4 +226,6 @@ pub struct Profile {
     pub push_sessions: Vec<u64>,
     /// `None` if the session has no push, or there is nothing to know of its rooms.
     pub rooms: Option<Arc<PhoneRooms>>,
+    /// Whether the session has enabled carbons. The node drops those of rooms otherwise.
+    pub has_carbons: bool,
 }

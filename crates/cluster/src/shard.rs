@@ -230,8 +230,8 @@ impl Shard {
             ShardChange::Pack { up_to } => self.apply_pack(up_to.clone()),
             ShardChange::Room { room, origin, change } => {
                 let (origin, change) = (origin.clone(), change.clone());
-                let (notes_use, archives) = (entry.notes_use, entry.archives);
-                let entry = Entry { index, time: self.time, origin, notes_use, archives, change };
+                let ShardEntry { notes_use, archives, dates_members, .. } = *entry;
+                let entry = Entry { index, time: self.time, origin, notes_use, archives, dates_members, change };
                 self.apply_room(room, &entry, &mut frame, &mut applied);
                 self.answer(entry.origin.as_ref(), noted, &mut frame);
             }
@@ -388,7 +388,8 @@ impl Shard {
         for jid in self.rooms_of(attachment) {
             let Some(room) = self.rooms.get(&jid) else { continue };
             for change in entry.change.changes_of(room) {
-                let entry = Entry { index, time: self.time, origin: None, notes_use, archives: false, change };
+                let entry =
+                    Entry { index, time: self.time, origin: None, notes_use, archives: false, dates_members: false, change };
                 self.apply_room(&jid, &entry, frame, applied);
             }
         }

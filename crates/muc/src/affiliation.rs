@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, LazyLock};
 
-use conclave_xmpp::BareJid;
+use conclave_xmpp::{BareJid, Timestamp};
 
 use crate::clock::Expiry;
 use crate::refusal::Refusal;
@@ -69,6 +69,8 @@ pub struct Affiliate {
     pub is_of_domain: bool,
     /// Whether the account wants copies of the talk while it has no seat. It needs a nick. Since feature level 21.
     pub wants_copies: bool,
+    /// When the membership began. `None` if it is older than feature level 22, or than the room's first message.
+    pub since: Option<Timestamp>,
 }
 
 impl Affiliate {
@@ -82,6 +84,7 @@ impl Affiliate {
             is_of_team: false,
             is_of_domain: false,
             wants_copies: false,
+            since: None,
         }
     }
 

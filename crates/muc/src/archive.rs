@@ -14,7 +14,7 @@ pub use conclave_xmpp::archive::{
     ArchiveRequest, Extent, InMemory, MessagePage, MessageSource, PagePosition, Retention, Selection, Wanted,
 };
 use conclave_xmpp::content::classify;
-use conclave_xmpp::{BareJid, Element, Encoded, Iq, Jid, ns};
+use conclave_xmpp::{BareJid, Element, Encoded, Iq, Jid, Timestamp, ns};
 
 use crate::moving;
 use crate::render::occupant_id;
@@ -46,6 +46,8 @@ pub struct Query {
     pub is_non_anonymous: bool,
     /// The limits on the age and the number of messages. The query does not see messages beyond them.
     pub retention: Retention,
+    /// Older messages count as read: they are from before the requester's membership.
+    pub unread_since: Option<Timestamp>,
     /// The log index up to which the room's limits have erased the archive, or 0. The source must begin behind it.
     pub trimmed: u64,
     /// What the client requests.
@@ -111,6 +113,10 @@ impl ArchiveQuery for Query {
 
     fn own_sender(&self) -> &str {
         &self.asker
+    }
+
+    fn unread_since(&self) -> Option<Timestamp> {
+        self.unread_since
     }
 
     fn write(&self, kept: &ArchivedMessage, out: &mut String) {

@@ -188,7 +188,7 @@ impl Room {
     fn growth_of_affiliations(&self, change: &Change, asker: &BareJid) -> Option<Holdings> {
         let (_, before) = self.held_for_creator().filter(|(creator, _)| *creator == asker)?;
         let (mut after, time, change) = (self.clone(), Timestamp::default(), change.clone());
-        after.apply(&Entry { index: 0, time, origin: None, notes_use: false, archives: false, change });
+        after.apply(&Entry { index: 0, time, origin: None, notes_use: false, archives: false, dates_members: false, change });
         Some(after.held_for_creator()?.1 - before)
     }
 }

@@ -35,6 +35,9 @@ pub struct Entry {
     pub notes_use: bool,
     /// Whether messages are added to the room's archive. False in entries from before feature level 4.
     pub archives: bool,
+    /// Whether the memberships that the change begins get `time` as their date. All messages of the room must then be older.
+    /// False in entries from before feature level 22.
+    pub dates_members: bool,
     /// The change to apply to the room.
     pub change: Change,
 }
@@ -141,6 +144,8 @@ pub enum Change {
     Destroy(Destruction),
     /// XEP-0486: sets the room's vCard, or removes it with `None`. Since feature level 4.
     VCard(Option<Arc<VCard>>),
+    /// Memberships get the dates that a room's file has. Since feature level 22.
+    ImportDates(Vec<MembershipDate>),
     /// XEP-0317: an admin changes which hats the room has, or who wears them. Since feature level 4.
     Hat(HatChange),
     /// A node has stopped or was declared dead, so its connections are gone. Its sessions keep their seats, and no occupant is
@@ -169,6 +174,24 @@ pub enum Change {
         /// The node that has missed stanzas. The room removes the sessions of this incarnation of the node.
         attachment: Attachment,
     },
+}
+
+/// The beginning of a membership.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct MembershipDate {
+    /// The account or domain.
+    pub jid: BareJid,
+    /// See [`crate::Affiliate::since`].
+    pub since: Option<Timestamp>,
+}
+
+/// A message of another server, as the room remembers it to drop a duplicate. Since feature level 22.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct RemoteLine {
+    /// A keyed hash of its sender, its id and its content.
+    pub digest: Arc<str>,
+    /// See [`crate::RoomRequest::stream`].
+    pub stream: u64,
 }
 
 /// A session joins a room (§7.2).
@@ -294,6 +317,8 @@ pub struct Said {
     pub unstored_id: bool,
     /// Whether the room archives nothing at present, so that the stanza id names the last archived line. Since feature level 22.
     pub is_archive_paused: bool,
+    /// Set if the message is from another server, which may repeat it.
+    pub remote: Option<RemoteLine>,
 }
 
 /// A moderator retracts a message.
@@ -381,6 +406,10 @@ pub struct Private {
     pub lang: Option<CompactString>,
     /// The child elements of the message, except those that only a room may send.
     pub content: Fragment,
+    /// Set if the message is from another server, which may repeat it.
+    pub remote: Option<RemoteLine>,
+    /// Whether the sender's other sessions under that nick get a carbon. Since feature level 22.
+    pub is_copied: bool,
 }
 
 /// A room that the service creates fully configured, so that it is never locked.

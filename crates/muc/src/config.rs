@@ -5,8 +5,8 @@ mod defaults;
 use conclave_xmpp::{BareJid, DataForm, Feature, Field, FieldKind, FormError, FormKind, ns};
 
 use crate::features::{
-    capacity, configure, disco, guests, history, members_only, mention, password, presence, private_message, register, retention,
-    room_info, site_only, slow_mode, subject,
+    capacity, configure, disco, guests, history, members_only, membership_dates, mention, password, presence, private_message,
+    register, retention, room_info, site_only, slow_mode, subject,
 };
 use crate::request::Service;
 use crate::role::Role;
@@ -58,6 +58,8 @@ pub struct RoomConfig {
     pub archive_messages: u32,
     /// Whether those two limits erase what they hide. Limits from before feature level 22 only hide.
     pub limits_erase: bool,
+    /// Whether members read no messages from before their membership. Since feature level 22.
+    pub archive_since_membership: bool,
     /// Whether the archive survives the room's destruction, for as long as the room tombstone exists. Since feature level 4.
     pub keeps_archive: bool,
     /// Whether an account with a reserved nick must use it.
@@ -145,6 +147,7 @@ impl Default for RoomConfig {
             archive_days: 0,
             archive_messages: 0,
             limits_erase: false,
+            archive_since_membership: false,
             keeps_archive: false,
             enforce_nick: false,
             forward_mentions: false,
@@ -196,6 +199,7 @@ pub const FIELDS: &[ConfigField] = &[
     retention::DAYS,
     retention::MESSAGES,
     retention::KEEP,
+    membership_dates::FIELD,
     register::ENFORCE,
     disco::OCCUPANTS,
     room_info::CONTACTS,

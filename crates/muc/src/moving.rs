@@ -9,7 +9,7 @@ use compact_str::CompactString;
 use conclave_xmpp::{BareJid, Element, Timestamp, ns, stanza_text};
 
 use crate::affiliation::Affiliate;
-use crate::features::{affiliation_change, offline_copies};
+use crate::features::{affiliation_change, membership_dates, offline_copies};
 use crate::request::Service;
 use crate::room::Room;
 pub use message::ImportedMessage;
@@ -125,7 +125,9 @@ impl ImportMark {
 }
 
 fn item_of(jid: &BareJid, affiliate: &Affiliate) -> Element {
-    affiliation_change::listed(jid, affiliate).with_children(affiliate.wants_copies.then(offline_copies::mark))
+    let wish = affiliate.wants_copies.then(offline_copies::mark);
+    let date = affiliate.since.map(membership_dates::mark);
+    affiliation_change::listed(jid, affiliate).with_children(wish).with_children(date)
 }
 
 impl Room {

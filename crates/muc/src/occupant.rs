@@ -8,6 +8,9 @@ use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Nick, Session};
 use crate::features::versions::Follows;
 use crate::role::Role;
 
+/// The start of the payload by which a session takes part in a group call.
+const GROUP_CALL: &str = "<muji xmlns='urn:xmpp:jingle:muji:0'";
+
 /// A session that is in the room.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Seat {
@@ -59,9 +62,16 @@ pub struct Occupant {
 }
 
 impl Occupant {
-    /// The occupant's presence as others see it, and its `xml:lang`. Both come from the session that last changed its presence.
+    /// The presence of the session that last changed it, and its `xml:lang`.
     pub fn presence(&self) -> (Fragment, Option<CompactString>) {
         self.seats.last().map(|seat| (seat.presence.clone(), seat.lang.clone())).unwrap_or_default()
+    }
+
+    /// Like [`Occupant::presence`], but a session in a group call (XEP-0272) goes first. The others would take its absence from
+    /// the presence for the end of the call.
+    pub fn shown_presence(&self) -> (Fragment, Option<CompactString>) {
+        let is_calling = |seat: &&Seat| self.seats.len() > 1 && seat.presence.as_str().contains(GROUP_CALL);
+        self.seats.iter().rfind(is_calling).map_or_else(|| self.presence(), |seat| (seat.presence.clone(), seat.lang.clone()))
     }
 
     /// The full JIDs of the occupant's sessions.

@@ -21,6 +21,8 @@ pub struct RoomRequest {
     pub session: Session,
     /// The version of the session's login. See [`conclave_xmpp::access::Standing`].
     pub login_version: u64,
+    /// For a stanza of another server: a number that tells the stream on which it came from that server's other streams.
+    pub stream: Option<u64>,
     /// The node incarnation that holds the session's connection.
     pub attachment: Attachment,
     /// The sequence number of this request within the session. Together with the session's id, it identifies retries.

@@ -20,8 +20,9 @@ use crate::features::iq_relay::RelayedIq;
 use crate::features::room_tombstone::RoomTombstone;
 use crate::features::{
     admin, announcement, archive, audit, avatar, by_service, commands, configure, create, decline, destroy, detached_sessions,
-    disco, guard, guests, hats, history, import, invite_token, inviters, iq_relay, join, leave, listed, message, nickname,
-    non_groupchat, presence, private_message, probe, register, retraction, site_only, subject, timed, trimming, versions,
+    disco, guard, guests, hats, history, import, invite_token, inviters, iq_relay, join, leave, listed, membership_dates,
+    message, nickname, non_groupchat, presence, private_message, probe, register, remote_duplicates, retraction, site_only,
+    subject, timed, trimming, versions,
 };
 use crate::letter::Letter;
 use crate::occupant::{Detached, Occupant, Seat};
@@ -167,7 +168,10 @@ impl Room {
             RequestBody::Gone { presence } => Ok(leave::gone(self, request, presence, None)),
             RequestBody::Stanza(stanza) => match &**stanza {
                 Stanza::Presence(presence) => self.decide_presence(presence, request, context),
-                Stanza::Message(message) => self.decide_message(message, request, context),
+                Stanza::Message(message) => match remote_duplicates::line(self, message, request, context) {
+                    Some(line) if remote_duplicates::is_known(self, &line, context.now) => Ok(Outcome::Nothing),
+                    line => self.decide_message(message, request, context).map(|outcome| remote_duplicates::with(outcome, line)),
+                },
                 Stanza::Iq(iq) => self.decide_iq(iq, request, context),
             },
         }
@@ -217,7 +221,7 @@ impl Room {
             },
             (Groupchat, None) => message::decide(sent),
             (Groupchat, Some(_)) => Err(Refusal::bad_request("§7.5: a private message must not be of type groupchat")),
-            (_, Some(nick)) => private_message::decide(self, message, &nick, request),
+            (_, Some(nick)) => private_message::decide(sent, &nick),
             (_, None) => non_groupchat::decide(sent),
         }
     }
@@ -255,6 +259,7 @@ impl Room {
         // messages: they are frequent, and change neither list.
         let is_talk = matches!(entry.change, Change::Message(_) | Change::Private(_) | Change::Import(_));
         let before = self.existing.as_ref().filter(|existing| !is_talk && existing.versions.is_some()).cloned();
+        let affiliates = entry.dates_members.then(|| self.existing.as_ref().map(|existing| existing.affiliates.clone()));
         if let Some(existing) = self.existing.as_deref_mut() {
             existing.derived.index.changed = Default::default();
             existing.occupants.forget_changes();
@@ -267,12 +272,16 @@ impl Room {
             if let Some(kept) = kept.filter(|_| existing.archive.is_none()) {
                 existing.inherit(kept);
             }
+            if let Some(affiliates) = affiliates {
+                membership_dates::note(existing, &affiliates.unwrap_or_default(), entry.time);
+            }
             if !is_talk {
                 create::list_if_open(existing, entry.time);
                 effects = versions::add(&self.jid, before.as_deref(), existing, entry, effects);
             }
             existing.note_archive(entry);
             inviters::expire(existing, entry.time);
+            remote_duplicates::note(existing, entry);
             if entry.notes_use && !matches!(entry.change, Change::TrimHistory(_) | Change::Trim(_)) {
                 existing.note_use(entry.time);
             }
@@ -295,9 +304,10 @@ impl Room {
             Change::Trim(trimming) => trimming::apply(self, trimming),
             Change::Import(message) => import::apply(self, message, entry),
             Change::ImportSubject(subject) => import::apply_subject(self, subject, entry),
+            Change::ImportDates(dates) => membership_dates::apply_import(self, dates),
             Change::Announce(announcement) => return announcement::apply(self, announcement, entry),
             Change::Subject { said, text } => subject::apply(self, said, text, entry),
-            Change::Private(private) => private_message::apply(self, private),
+            Change::Private(private) => private_message::apply(self, private, entry),
             Change::Moderate(moderation) => audit::apply(self, moderation, entry),
             Change::Reaffirm(_) => Vec::new(),
             Change::Unmute(unmute) => timed::apply(self, unmute),

@@ -62,6 +62,8 @@ pub enum ServiceRequest {
         /// See [`crate::Affiliate::wants_copies`].
         wants_copies: bool,
     },
+    /// Date memberships as these `<item/>` elements of a room's file do. Since feature level 22.
+    ImportDates(Vec<Element>),
     /// Return the room's [`crate::moving::RoomHead`] and its [`crate::moving::ImportMark`].
     ReadHead,
     /// Return the first page of the archive, or the page after this stanza id.
@@ -202,6 +204,7 @@ impl ServiceRequest {
             &RoomRequest {
                 session,
                 login_version: 0,
+                stream: None,
                 attachment: Attachment(0),
                 number: 0,
                 floor: 0,
@@ -232,6 +235,7 @@ impl ServiceRequest {
                 IqKind::Set,
                 own("import-wish").with("jid", jid).with_children(wants_copies.then(crate::features::offline_copies::mark)),
             ),
+            ServiceRequest::ImportDates(items) => (IqKind::Set, own("import-dates").with_children(items.iter().cloned())),
             ServiceRequest::ReadHead => (IqKind::Get, own("head")),
             ServiceRequest::ReadArchive(after) => {
                 let text = |name, text: &str| Element::new(name, ns::RSM).with_text(text);

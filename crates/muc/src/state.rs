@@ -17,6 +17,7 @@ use crate::features::avatar::VCard;
 use crate::features::hats::Hats;
 use crate::features::inviters::Remembered;
 use crate::features::post_ids::PostId;
+use crate::features::remote_duplicates::RecentLine;
 use crate::features::removed_members::{self, Removals};
 use crate::features::slow_mode::SlowedSender;
 use crate::features::timed::Muted;
@@ -53,6 +54,8 @@ pub struct RoomState {
     pub history: LazyQueue<GroupchatMessage>,
     /// The ids of the latest posted messages. A request that repeats one of them is a retry.
     pub post_ids: Recent<PostId>,
+    /// The latest messages of other servers. Since feature level 22.
+    pub remote_lines: Recent<RecentLine>,
     /// The ids of messages that were posted before feature level 18, oldest first.
     pub announced: QueueSync<CompactString>,
     /// The digests of the ids of the latest retracted messages, oldest first.

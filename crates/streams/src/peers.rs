@@ -67,7 +67,8 @@ pub type AckGuard = Option<Arc<Unhandled>>;
 /// Takes what the remotes send. No method may block, because many users share the stream that is being read.
 pub trait Receiver: Send + Sync {
     /// The stanza has `from` and `to`. Its remote may speak for `from`, and `to` is at one of our domains.
-    fn stanza(&self, stanza: Stanza, guard: AckGuard);
+    /// `stream` tells the incoming streams of servers apart. Other remotes repeat nothing, so their streams have no number.
+    fn stanza(&self, stanza: Stanza, guard: AckGuard, stream: Option<u64>);
 
     /// A stanza was skipped or is invalid, and `from` must get `reply`. The addresses are checked like those of a stanza.
     fn refused(&self, from: &Jid, to: &Jid, reply: Encoded, guard: AckGuard);

@@ -63,6 +63,10 @@ pub trait ArchiveQuery {
     }
     /// The [`ScannedMessage::sender`] of the requester's own messages.
     fn own_sender(&self) -> &str;
+    /// Older messages count as read.
+    fn unread_since(&self) -> Option<Timestamp> {
+        None
+    }
     /// Writes the `<message/>` inside `<forwarded/>`.
     fn write(&self, record: &Self::Record, out: &mut String);
 }

@@ -326,6 +326,14 @@ features! {
     PausedArchiveIds = 22,
     /// What a client knows of a remote room, and repairs that restore it.
     RoomViews = 22,
+    /// When a membership began, and the room option `archivesincemembership`.
+    MembershipDates = 22,
+    /// Carbons of private messages in rooms.
+    PrivateCarbons = 22,
+    /// The recent messages of other servers, by which a room drops a duplicate.
+    RemoteDuplicates = 22,
+    /// A wish for copies that outlasts an admin's change of the reserved nick.
+    LastingWishes = 22,
 }
 
 impl Feature {

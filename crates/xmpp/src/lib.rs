@@ -9,6 +9,7 @@ pub mod access;
 pub mod archive;
 pub mod backlog;
 pub mod caps;
+pub mod carbons;
 pub mod chat_states;
 pub mod client_state;
 pub mod commands;

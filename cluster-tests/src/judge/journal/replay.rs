@@ -158,7 +158,7 @@ fn deed_in_room(stanza_id: &str, iq: Option<&str>, change: &Change) -> Deed {
         Change::Create(_) => other("create"),
         // No run lasts for days.
         Change::TrimHistory(_) | Change::Trim(_) => other("trim"),
-        Change::Import(_) | Change::ImportSubject(_) => other("import"),
+        Change::Import(_) | Change::ImportSubject(_) | Change::ImportDates(_) => other("import"),
         Change::Retract(retraction) => Deed::Retract {
             stanza_id: stanza_id.to_owned(),
             send: iq.map(str::to_owned),

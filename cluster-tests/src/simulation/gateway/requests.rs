@@ -103,8 +103,15 @@ impl Requests {
         self.sent += 1;
         self.awaited.insert(self.sent, purpose);
 
-        let request =
-            Request { session: self.of_node.clone(), generation: 0, login_version: 0, number: self.sent, floor: self.sent, kind };
+        let request = Request {
+            session: self.of_node.clone(),
+            generation: 0,
+            login_version: 0,
+            stream: None,
+            number: self.sent,
+            floor: self.sent,
+            kind,
+        };
         world.with_edge(self.node, |edge, net| edge.ask(request, net));
     }
 
@@ -193,8 +200,15 @@ impl Requests {
             self.awaited.insert(number, purpose);
         }
 
-        let request =
-            Request { session: self.session(), generation: gateway::GENERATION, login_version: 0, number, floor: number, kind };
+        let request = Request {
+            session: self.session(),
+            generation: gateway::GENERATION,
+            login_version: 0,
+            stream: None,
+            number,
+            floor: number,
+            kind,
+        };
         world.with_edge(self.node, |edge, net| edge.ask(request, net));
     }
 }

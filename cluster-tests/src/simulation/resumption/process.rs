@@ -118,8 +118,15 @@ impl Process {
             let number = held.next_number.replace(held.next_number.get() + 1);
             Numbered { number, floor: number }
         });
-        let request =
-            Request { session: held.session.clone(), generation: held.generation(), login_version: 0, number, floor, kind };
+        let request = Request {
+            session: held.session.clone(),
+            generation: held.generation(),
+            login_version: 0,
+            stream: None,
+            number,
+            floor,
+            kind,
+        };
         self.send(shard, request, stanza.map(|stanza| (held.clone(), stanza)))
     }
 
@@ -134,13 +141,17 @@ impl Process {
 
     /// Sends a request of a session that has no client.
     pub fn ask_as(&self, session: Session, number: u64, shard: u16, kind: RequestKind) -> Slot<Option<Verdict>> {
-        self.send(shard, Request { session, generation: 0, login_version: 0, number, floor: number, kind }, None)
+        self.send(shard, Request { session, generation: 0, login_version: 0, stream: None, number, floor: number, kind }, None)
     }
 
     /// Sends a request of one of the gateway's sessions.
     pub fn ask_as_gateway(&self, session: Session, shard: u16, kind: RequestKind) -> Slot<Option<Verdict>> {
         let number = self.next_number();
-        self.send(shard, Request { session, generation: GENERATION, login_version: 0, number, floor: number, kind }, None)
+        self.send(
+            shard,
+            Request { session, generation: GENERATION, login_version: 0, stream: None, number, floor: number, kind },
+            None,
+        )
     }
 
     pub fn next_number(&self) -> u64 {

@@ -12,6 +12,7 @@ mod destruction;
 mod entry_rules;
 mod gateway;
 mod jobs;
+mod membership;
 mod packing;
 mod reach;
 mod remote_rooms;
@@ -107,6 +108,7 @@ pub const TRIALS: &[Trial] = &[
     trial!(backend::a_backend_reads_and_guards_while_everything_goes_wrong, 4),
     trial!(ban_lists::a_list_silences_and_changes_no_room, 4),
     trial!(entry_rules::seats_follow_the_settings_whatever_meta_a_home_has, 20),
+    trial!(membership::a_member_reads_exactly_what_follows_its_admission, 30),
     trial!(teams::groups_survive_failovers_old_meta_and_restores, 4),
     trial!(destruction::destroyed_rooms_wait_in_the_trash, 10),
     trial!(jobs::jobs_fail_while_rooms_are_destroyed, 10, with_job_faults),

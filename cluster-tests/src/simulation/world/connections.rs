@@ -151,7 +151,10 @@ impl World {
         client.pending.insert(number);
         let (session, node) = (client.session.clone(), client.node);
         if let Some(node) = self.nodes.get_mut(&node).filter(|node| node.alive) {
-            node.edge.ask(Request { session, generation: 0, login_version: 0, number, floor: number, kind }, &mut self.net);
+            node.edge.ask(
+                Request { session, generation: 0, login_version: 0, stream: None, number, floor: number, kind },
+                &mut self.net,
+            );
         }
     }
 

@@ -225,7 +225,7 @@ impl FiledMessage {
             return;
         }
 
-        let carbon = carbons::wrap(self, &stanza);
+        let carbon = conclave_xmpp::carbons::wrap(&stanza, &self.from, &self.to, &self.account);
         if self.tracking.is_none() {
             return send(&self.carbons, &Delivery::Session, &carbon);
         }

@@ -29,6 +29,8 @@ pub struct Request {
     pub generation: u64,
     /// The version of the session's login, which its grants store. See [`conclave_xmpp::access::Standing`].
     pub login_version: u64,
+    /// See [`conclave_muc::RoomRequest::stream`].
+    pub stream: Option<u64>,
     /// The request's sequence number. It increases with each stanza of the client: see [`crate::journal::numbers`].
     pub number: u64,
     /// The lowest request number that the edge may still retry for this session at this shard. Before sending, the edge lowers
@@ -268,6 +270,7 @@ impl Request {
         conclave_muc::RoomRequest {
             session,
             login_version: self.login_version,
+            stream: self.stream,
             attachment,
             number,
             floor,
@@ -294,6 +297,7 @@ mod tests {
             session,
             generation: 0,
             login_version: 0,
+            stream: None,
             number: 1,
             floor: 1,
             kind: RequestKind::Room(BareJid::parse("r@c").unwrap(), stanza.into()),

@@ -1,7 +1,9 @@
 //! Invariant I29 in rooms: a session does not get what a blocked user sends to it alone. The room's home knows no blocklist, so the
 //! edge drops those stanzas. All others keep their way and their order.
+//!
+//! For the same reason, the edge drops a room's carbon for a session that has not enabled them.
 
-use conclave_muc::{Audience, Seats};
+use conclave_muc::{Audience, Seats, is_carbon};
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{Encoded, Jid, StanzaName};
 
@@ -19,7 +21,11 @@ pub(super) fn relay<S: Sessions>(
     out: &mut Vec<EdgeOutput>,
 ) {
     seats.each(to, None, |handle, _| {
-        if !sessions.blocks(handle, sender) || planted::is(Bug::BlockedOccupantHeard) {
+        if is_carbon(stanza, sender) {
+            if sessions.has_carbons(handle) {
+                sessions.send(handle, stanza);
+            }
+        } else if !sessions.blocks(handle, sender) || planted::is(Bug::BlockedOccupantHeard) {
             sessions.send(handle, stanza);
         } else if let (Audience::Session(session), StanzaName::Iq) = (to, stanza.name) {
             let stanza = stanza.for_receiver(session.jid.as_str());
@@ -30,8 +36,10 @@ pub(super) fn relay<S: Sessions>(
 
 /// The missed stanzas that a moved session may get. The account's shard moves the session first, so its blocklist is here.
 pub(super) fn unblocked<S: Sessions>(mut missed: Vec<Replayed>, handle: &S::Handle, sessions: &S) -> Vec<Outgoing> {
-    if !planted::is(Bug::BlockedOccupantReplayed) {
-        missed.retain(|replayed| replayed.sender.is_empty() || !sessions.blocks(handle, &replayed.sender));
-    }
+    missed.retain(|Replayed { stanza, sender }| match stanza {
+        _ if sender.is_empty() => true,
+        Outgoing::Stanza(stanza) if is_carbon(stanza, sender) => sessions.has_carbons(handle),
+        _ => !sessions.blocks(handle, sender) || planted::is(Bug::BlockedOccupantReplayed),
+    });
     missed.into_iter().map(|replayed| replayed.stanza).collect()
 }

@@ -50,6 +50,11 @@ pub trait Sessions {
         false
     }
 
+    /// Whether the session's profile says that it has enabled carbons.
+    fn has_carbons(&self, _session: &Self::Handle) -> bool {
+        false
+    }
+
     /// Whether a reply of this size fits into the session's queue. If not, the edge refuses the request.
     fn takes_reply(&self, _to: &Self::Handle, _reply: Amount) -> bool {
         true

@@ -9,6 +9,7 @@ use conclave_accounts::sessions::BoundSessions;
 use conclave_muc::{Change, Entry, Origin, Room};
 use conclave_xmpp::{BareJid, Timestamp};
 
+use super::proposals::dates_members;
 use crate::ledger::Part;
 use crate::planted;
 use crate::room_quota::Claim;
@@ -129,11 +130,12 @@ impl Ahead {
     }
 
     /// Applies `change`, from the entry that was just proposed, to the speculative copy of the room `jid`.
-    pub fn change_room(&mut self, shard: &Shard, jid: &BareJid, change: &Change, time: Timestamp) {
+    pub fn change_room(&mut self, shard: &Shard, jid: &BareJid, change: &Change, time: Timestamp, level: u32) {
         // `index` is only a guess, because Raft may insert an entry of its own first. The speculative copy of the room stores
         // this guess. So proposals and queries must never take a log index from that copy.
         let index = shard.applied + self.in_flight.len() as u64;
-        let entry = |change| Entry { index, time, origin: None, notes_use: true, archives: shard.has_archives, change };
+        let (archives, dates_members) = (shard.has_archives, dates_members(change, level));
+        let entry = |change| Entry { index, time, origin: None, notes_use: true, archives, dates_members, change };
         self.changed.push_back((self.proposed, jid.clone()));
 
         let earlier = self.deferred.remove(jid);

@@ -51,6 +51,8 @@ pub(super) struct Shared {
     pub refused: RefusalCounts,
     /// The wall-clock timestamp for the next log entry.
     pub time: Timestamp,
+    /// No message of a room is newer.
+    pub last_message: Timestamp,
     /// The shard clock for the next entry. This clock is monotonic across homes.
     pub clock: ClockTime,
     pub clock_gaps: ClockGaps,
@@ -102,6 +104,7 @@ impl Shared {
             backpressure: Backpressure::default(),
             refused: RefusalCounts::default(),
             time: if start.rewinds { start.now } else { shard.time.max(start.now) },
+            last_message: if start.rewinds { Timestamp::default() } else { shard.time },
             clock: start.clock,
             clock_gaps: start.clock_gaps,
             cutoffs: start.cutoffs,

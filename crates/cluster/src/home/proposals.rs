@@ -1,7 +1,7 @@
 //! Proposes log entries. The home also applies each proposed change to its speculative state, so that it can decide further
 //! requests before the entry commits.
 
-use conclave_muc::RoomTombstone;
+use conclave_muc::{Change, RoomTombstone};
 use conclave_xmpp::stamp::TIES_MAX;
 use conclave_xmpp::{Condition, Feature, StanzaError};
 
@@ -21,6 +21,11 @@ pub(super) fn too_large() -> StanzaError {
         .text(format!("the resulting change exceeds the maximum of {ENTRY_BYTES_MAX} bytes"))
 }
 
+/// See [`conclave_muc::Entry::dates_members`].
+pub(super) fn dates_members(change: &Change, level: u32) -> bool {
+    change.may_begin_membership() && Feature::MembershipDates.exists_at(level)
+}
+
 impl HomeContext<'_> {
     pub fn propose(&mut self, change: ShardChange, request: Option<RequestId>) -> bool {
         let acknowledged = self.acknowledged_by_all();
@@ -30,6 +35,15 @@ impl HomeContext<'_> {
 
         if self.serves() && (epoch + number).is_multiple_of(ENTRIES_PER_MS_MAX) {
             self.shared.time = self.shared.time.max(self.shard.time).plus(1);
+        }
+
+        // A membership's date must tell the messages before it from those after it, also within one millisecond.
+        let of_room = if let ShardChange::Room { change, .. } = &change { Some(change) } else { None };
+        let dates_members = of_room.is_some_and(|change| dates_members(change, self.shared.settings.feature_level));
+        if dates_members {
+            self.advance_time(self.shared.last_message.plus(1));
+        } else if of_room.is_some_and(Change::is_message) {
+            self.shared.last_message = self.shared.time;
         }
 
         let entry = ShardEntry {
@@ -47,6 +61,7 @@ impl HomeContext<'_> {
             trashes_temporary: self.shared.cutoffs.period_ms > 0,
             // A new home cannot know whether a node has ended before it.
             forgets_answered: !matches!(change, ShardChange::Activate { .. }) && !self.shared.absent.protects_requests(),
+            dates_members,
             change,
         };
 

@@ -219,6 +219,7 @@ pub(super) mod tests {
                 trashes: false,
                 trashes_temporary: false,
                 forgets_answered: false,
+                dates_members: false,
                 change,
             };
             assert!(!shard.apply(index, &entry).void);

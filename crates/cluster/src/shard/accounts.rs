@@ -18,6 +18,7 @@ impl Shard {
         let profiles: Vec<_> = changing.into_iter().map(|account| (account, self.sessions.data(account).profile())).collect();
         let phones = steps.iter().flat_map(|step| self.phones_with_other_rooms(step));
         let phones: BTreeMap<_, _> = phones.map(|phone| (phone.id, phone)).collect();
+        let toggled: Vec<_> = steps.iter().filter_map(|step| self.toggles_carbons(step)).collect();
 
         for step in steps {
             if let AccountStep::Erase(account) = step {
@@ -58,6 +59,10 @@ impl Shard {
             }
         }
         phones.values().for_each(|phone| self.send_profile(phone, frame));
+
+        for bound in toggled.iter().filter_map(|session| self.sessions.get(session)) {
+            put_profile(bound, self.sessions.data(&bound.session.jid.to_bare()).profile_for(bound), frame);
+        }
     }
 
     /// The sessions with push whose [`Profile::rooms`] may differ after `step`.
@@ -82,6 +87,12 @@ impl Shard {
         let has_push =
             |session: &&Session| self.sessions.data(&session.jid.to_bare()).profile().push_sessions.contains(&session.id);
         concerned.into_iter().map(|bound| &bound.session).filter(has_push).cloned().collect()
+    }
+
+    /// The session whose carbons `step` turns on or off.
+    fn toggles_carbons<'a>(&self, step: &'a AccountStep) -> Option<&'a Session> {
+        let AccountStep::State(session, _, after) = step else { return None };
+        (self.sessions.get(session)?.is(|before| before.has_carbons) != after.has_carbons).then_some(session)
     }
 
     fn store_unarchived(&mut self, filed: &FiledMessage) {

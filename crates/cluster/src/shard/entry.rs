@@ -40,6 +40,8 @@ pub struct ShardEntry {
     /// Whether the shard forgets old requests up to `acknowledged`. False after the end of a node, which protects all
     /// earlier requests. Since feature level 21.
     pub forgets_answered: bool,
+    /// See [`conclave_muc::Entry::dates_members`]. Since feature level 22.
+    pub dates_members: bool,
     /// The change that this entry makes to the shard.
     pub change: ShardChange,
 }

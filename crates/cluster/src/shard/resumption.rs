@@ -30,7 +30,8 @@ impl Shard {
         self.dirty.repeats.insert(session.id);
         for room in self.rooms_by_session.get(&session.jid).cloned().unwrap_or_default() {
             let change = Change::Reattach { session: session.clone(), attachment };
-            let entry = Entry { index, time: self.time, origin: None, notes_use: true, archives: false, change };
+            let entry =
+                Entry { index, time: self.time, origin: None, notes_use: true, archives: false, dates_members: false, change };
             self.apply_room(&room, &entry, frame, applied);
         }
         if let Some(former) = self.sessions.get(session) {

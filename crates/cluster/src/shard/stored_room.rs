@@ -8,8 +8,8 @@ use std::sync::Arc;
 use conclave_muc::effect::GroupchatMessage;
 use conclave_muc::versions::Versions;
 use conclave_muc::{
-    Affiliate, Hat, LazyQueue, Moderated, Numbered, Occupant, PostId, Recent, Remembered, Room, RoomState, SlowedSender, Subject,
-    VCard,
+    Affiliate, Hat, LazyQueue, Moderated, Numbered, Occupant, PostId, Recent, RecentLine, Remembered, Room, RoomState,
+    SlowedSender, Subject, VCard,
 };
 use conclave_xmpp::{BareJid, Timestamp};
 use sha2::{Digest, Sha256};
@@ -36,6 +36,7 @@ const PACKED_MODERATIONS: &str = "moderations";
 const INVITED: &str = "invited/";
 const SPEAKER: &str = "speaker/";
 const POST_ID: &str = "post/";
+const REMOTE_LINE: &str = "remote/";
 
 /// The maximum length of a JID, nick or URI in a key, in bytes. A key contains up to two such names, and must fit the state
 /// store's limit of 1024 bytes.
@@ -89,6 +90,7 @@ pub(crate) fn changes_among(
     difference.of_numbered(INVITED, states.map(|state| Some(&state?.invitations)), room::encode_invited);
     difference.of_numbered(SPEAKER, states.map(|state| Some(state?.speakers.items())), room::encode_speaker);
     difference.of_numbered(POST_ID, states.map(|state| Some(state?.post_ids.items())), room::encode_post_id);
+    difference.of_numbered(REMOTE_LINE, states.map(|state| Some(state?.remote_lines.items())), room::encode_recent_line);
     difference.changes
 }
 
@@ -361,6 +363,7 @@ struct Parts<'a> {
     invitations: Remembered,
     speakers: Recent<SlowedSender>,
     post_ids: Recent<PostId>,
+    remote_lines: Recent<RecentLine>,
 }
 
 impl<'a> Parts<'a> {
@@ -400,6 +403,8 @@ impl<'a> Parts<'a> {
             self.speakers.insert(number_of(digits)?, room::decode_speaker(value)?);
         } else if let Some(digits) = part.strip_prefix(POST_ID.as_bytes()) {
             self.post_ids.insert(number_of(digits)?, room::decode_post_id(value)?);
+        } else if let Some(digits) = part.strip_prefix(REMOTE_LINE.as_bytes()) {
+            self.remote_lines.insert(number_of(digits)?, room::decode_recent_line(value)?);
         } else {
             return Err(Undecodable::lacks("a known room record type"));
         }
@@ -432,6 +437,7 @@ impl<'a> Parts<'a> {
             invitations: self.invitations,
             speakers: self.speakers,
             post_ids: self.post_ids,
+            remote_lines: self.remote_lines,
             moderated,
             affiliates: self.affiliates.into_iter().collect(),
             occupants: self.occupants.into_iter().collect(),

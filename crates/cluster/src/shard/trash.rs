@@ -266,8 +266,15 @@ impl Shard {
     fn edit_trashed(&mut self, id: u64, change: &Change, applied: &mut AppliedEntry) {
         // After an undo, the archived notice tells the clients that have a copy of the message.
         let archives = matches!(change, Change::Retract(_));
-        let entry =
-            Entry { index: self.applied, time: self.time, origin: None, notes_use: false, archives, change: change.clone() };
+        let entry = Entry {
+            index: self.applied,
+            time: self.time,
+            origin: None,
+            notes_use: false,
+            archives,
+            dates_members: false,
+            change: change.clone(),
+        };
         let generations = self.sessions.generations();
 
         self.trash.edit(id, |trashed| {

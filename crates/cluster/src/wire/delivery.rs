@@ -262,11 +262,12 @@ fn encode_direct(direct: &Direct, previous: &mut PreviousBlocklist) -> proto::Di
         Direct::Spliced(spliced) => {
             proto::Direct { spliced: Some(accounts::encode_spliced(spliced)), ..proto::Direct::default() }
         }
-        Direct::Profile(session, Profile { avatar, blocklist, has_blocklist, push_sessions, rooms }) => {
+        Direct::Profile(session, Profile { avatar, blocklist, has_blocklist, push_sessions, rooms, has_carbons }) => {
             let profile = proto::Profile {
                 avatar: avatar.as_deref().map(str::to_owned),
                 blocklist: previous.encode(blocklist),
                 has_blocklist: *has_blocklist,
+                has_carbons: *has_carbons,
                 push_sessions: push_sessions.clone(),
                 rooms: rooms.as_deref().map(accounts::encode_phone_rooms),
             };
@@ -284,12 +285,12 @@ fn decode_direct(direct: proto::Direct, previous: &mut PreviousBlocklist) -> Dec
         return accounts::decode_spliced(spliced).map(Direct::Spliced);
     }
     let session = read_session(direct.session)?;
-    if let Some(proto::Profile { avatar, blocklist, has_blocklist, push_sessions, rooms }) = direct.profile {
+    if let Some(proto::Profile { avatar, blocklist, has_blocklist, push_sessions, rooms, has_carbons }) = direct.profile {
         let rooms = rooms.as_ref().map(accounts::decode_phone_rooms).map(Arc::new);
         let blocklist = previous.decode(blocklist.as_ref());
         return Ok(Direct::Profile(
             session,
-            Profile { avatar: avatar.map(Arc::from), blocklist, has_blocklist, push_sessions, rooms },
+            Profile { avatar: avatar.map(Arc::from), blocklist, has_blocklist, push_sessions, rooms, has_carbons },
         ));
     }
     Ok(match (direct.stanza, direct.moves) {

@@ -89,6 +89,7 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
         trashes: entry.trashes && Feature::Trash.exists_at(level),
         trashes_temporary: entry.trashes_temporary && Feature::TemporaryTrash.exists_at(level),
         forgets_answered: entry.forgets_answered && Feature::RequestExpiry.exists_at(level),
+        dates_members: entry.dates_members && Feature::MembershipDates.exists_at(level),
         trashed,
         room,
         origin: from.map(|origin| encode_origin(origin, level)),
@@ -159,6 +160,7 @@ pub fn decode(bytes: &[u8]) -> Decoded<ShardEntry> {
         trashes: entry.trashes,
         trashes_temporary: entry.trashes_temporary,
         forgets_answered: entry.forgets_answered,
+        dates_members: entry.dates_members,
         change,
     })
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_muc::change::{InviteToken, Invited};
+use conclave_muc::change::{InviteToken, Invited, RemoteLine};
 use conclave_muc::effect::GroupchatMessage as Said;
 use conclave_muc::moving::ImportMark;
 use conclave_muc::trimming::Trimming;
@@ -10,8 +10,8 @@ use conclave_muc::versions::{
     AffiliationVersions, Follows, ListVersion, PresenceChange, PresenceVersions, Reaffiliated, Versions,
 };
 use conclave_muc::{
-    Actor, Affiliate, Affiliation, ClockTime, Expiry, Granted, Hat, KeptArchive, Moderated, Muted, Occupant, PostId, Role,
-    RoomState, RoomTombstone, Seat, SlowedSender, Subject, VCard,
+    Actor, Affiliate, Affiliation, ClockTime, Expiry, Granted, Hat, KeptArchive, Moderated, Muted, Occupant, PostId, RecentLine,
+    Role, RoomState, RoomTombstone, Seat, SlowedSender, Subject, VCard,
 };
 use conclave_xmpp::{Attachment, BareJid, Fragment, Nick, Session, Timestamp};
 use prost::Message;
@@ -72,6 +72,7 @@ pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<(BareJid, RoomState)> {
         legacy_speakers: head.speakers.into_iter().map(read_speaker).collect(),
         speakers: Default::default(),
         post_ids: Default::default(),
+        remote_lines: Default::default(),
         invitations: Default::default(),
         moderated: Default::default(),
         affiliates: Default::default(),
@@ -104,6 +105,15 @@ pub(crate) fn encode_post_id(id: &PostId) -> Vec<u8> {
 pub(crate) fn decode_post_id(bytes: &[u8]) -> Decoded<PostId> {
     let id = proto::PostId::decode(bytes).map_err(Undecodable::garbled)?;
     Ok(PostId { hash: id.hash.into(), stanza_id: id.stanza_id.into(), until: ClockTime(id.until_ms) })
+}
+
+pub(crate) fn encode_recent_line(RecentLine { line, time }: &RecentLine) -> Vec<u8> {
+    proto::RecentLine { digest: line.digest.to_string(), stream: line.stream, time_ms: time.0 }.encode_to_vec()
+}
+
+pub(crate) fn decode_recent_line(bytes: &[u8]) -> Decoded<RecentLine> {
+    let proto::RecentLine { digest, stream, time_ms } = Message::decode(bytes).map_err(Undecodable::garbled)?;
+    Ok(RecentLine { line: RemoteLine { digest: digest.into(), stream }, time: Timestamp(time_ms) })
 }
 
 pub(crate) fn encode_speaker(speaker: &SlowedSender) -> Vec<u8> {
@@ -267,6 +277,7 @@ fn wire_affiliate(jid: &BareJid, affiliate: &Affiliate) -> proto::Affiliate {
         is_of_team: affiliate.is_of_team,
         is_of_domain: affiliate.is_of_domain,
         wants_copies: affiliate.wants_copies,
+        since_ms: affiliate.since.map(|since| since.0),
     }
 }
 
@@ -297,6 +308,7 @@ fn read_affiliate(affiliate: proto::Affiliate) -> Decoded<(BareJid, Affiliate)> 
         is_of_team: affiliate.is_of_team,
         is_of_domain: affiliate.is_of_domain,
         wants_copies: affiliate.wants_copies,
+        since: affiliate.since_ms.map(Timestamp),
     };
     Ok((BareJid::from_stored(&affiliate.jid), record))
 }

@@ -140,7 +140,8 @@ fn the_history_of_a_quiet_room_expires_with_the_archive() {
 fn asked(kind: RequestKind) -> (Bench, Edge<Session>, Request) {
     let (mut bench, mut edge) = (Bench::new(), Edge::new(HERE.node));
     bench.ask_each("ann", [join("Ann"), open(), say("one"), say("two")]);
-    let request = Request { session: session("ann"), generation: 0, login_version: 0, number: 100, floor: 100, kind };
+    let request =
+        Request { session: session("ann"), generation: 0, login_version: 0, stream: None, number: 100, floor: 100, kind };
     edge.subscribed(Some(1), bench.index, false, 1, &mut Vec::new());
     edge.ask(request.clone(), 0, &mut Vec::new());
     bench.repeat(&request);
@@ -221,7 +222,8 @@ fn a_disk_that_hangs_holds_a_retraction_up_for_seconds_only() {
     let retract = Element::new("retract", ns::RETRACT).with("id", &bench.kept()[0].message.stanza_id);
     let kind = to_room(say("retracted").with_child(retract));
     // Nobody makes the lookup.
-    let request = Request { session: session("ann"), generation: 0, login_version: 0, number: 100, floor: 100, kind };
+    let request =
+        Request { session: session("ann"), generation: 0, login_version: 0, stream: None, number: 100, floor: 100, kind };
     bench.replica.request(HERE, &request, &bench.context, &mut Vec::new());
     for (now, proposed) in [(0, 0), (2900, 0), (3000, 1)] {
         let mut out = Vec::new();

@@ -30,6 +30,7 @@ pub fn entry(change: ShardChange) -> ShardEntry {
         trashes: false,
         trashes_temporary: false,
         forgets_answered: false,
+        dates_members: false,
         change,
     }
 }
@@ -157,6 +158,7 @@ fn a_request_to_all_shards_survives_its_encoding() {
             session: session.clone(),
             generation: 0,
             login_version: 0,
+            stream: None,
             number: 3,
             floor: 2,
             kind,
@@ -170,10 +172,11 @@ fn a_request_that_cannot_be_read_is_known_by_session_and_number() {
     let session = Session { jid: FullJid::parse("a@h/1").unwrap(), id: 7 };
     let text = "<message xmlns='jabber:client' to='b@h'><body>good</body></message>";
     let kind = RequestKind::DirectStanza(Jid::parse("b@h").unwrap(), Stanza::from_text(text.as_bytes()).unwrap());
-    let request = Request { session: session.clone(), generation: 0, login_version: 0, number: 3, floor: 2, kind };
+    let request = Request { session: session.clone(), generation: 0, login_version: 0, stream: None, number: 3, floor: 2, kind };
     let mut bytes = ToHome::Request(Box::new(request)).encode();
     let at = bytes.windows(6).position(|six| six == b"<body>").unwrap();
     bytes[at] = b'>';
-    let unreadable = Request { session, generation: 0, login_version: 0, number: 3, floor: 2, kind: RequestKind::Unreadable };
+    let unreadable =
+        Request { session, generation: 0, login_version: 0, stream: None, number: 3, floor: 2, kind: RequestKind::Unreadable };
     assert_eq!(ToHome::decode(&bytes), Ok(ToHome::Request(Box::new(unreadable))));
 }

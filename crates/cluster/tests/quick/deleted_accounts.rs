@@ -94,6 +94,7 @@ fn a_session_of_a_deleted_account_is_not_taken_for_the_next_one() {
         session: Session { id: 9000, ..former },
         generation: 3,
         login_version: 0,
+        stream: None,
         number: 1,
         floor: 1,
         kind,
@@ -106,7 +107,15 @@ fn a_session_of_a_deleted_account_is_not_taken_for_the_next_one() {
 fn a_session_of_a_deleted_account_gets_no_unread_count() {
     let gets_reply = |bench: &mut Bench, generation, number| {
         let kind = RequestKind::Unread(UnreadRequest { room: bench.room.clone(), after: None, is_vouched_for: false });
-        bench.repeat(&Request { session: session("ann"), generation, login_version: 0, number, floor: number, kind });
+        bench.repeat(&Request {
+            session: session("ann"),
+            generation,
+            login_version: 0,
+            stream: None,
+            number,
+            floor: number,
+            kind,
+        });
 
         let answer = bench.last_frame.answers.pop().unwrap();
         assert_eq!(answer.number, number);

@@ -104,8 +104,15 @@ fn a_late_join_at_a_stopping_edge_is_detached_with_its_incarnation() {
 #[test]
 fn an_edge_that_ends_is_answered_when_its_seats_are_detached_and_not_before() {
     let mut bench = with_a_seat_in_flight();
-    let ends =
-        Request { session: session("node"), generation: 0, login_version: 0, number: 1, floor: 1, kind: RequestKind::EdgeEnds };
+    let ends = Request {
+        session: session("node"),
+        generation: 0,
+        login_version: 0,
+        stream: None,
+        number: 1,
+        floor: 1,
+        kind: RequestKind::EdgeEnds,
+    };
     let answered = |out: &[HomeOutput]| {
         let answers = out.iter().filter_map(|output| match output {
             HomeOutput::Frame(frame) => Some(&frame.answers),

@@ -126,6 +126,13 @@ fn what_changes_during_a_pause_decides_the_next_copy() {
 }
 
 #[test]
+fn an_admins_change_of_the_reserved_nick_does_not_end_the_copies() {
+    let mut bench = wished();
+    ask(&mut bench, "ann", admin([item("bob@h", "member").with("nick", "Robert")]));
+    assert_eq!(talk(&mut bench, say("one")), ["bob@h from r@c/Ann: one"]);
+}
+
+#[test]
 fn a_seat_of_another_device_does_not_end_the_copies() {
     let mut bench = wished();
     ask(&mut bench, "bob", join("bob"));

@@ -179,7 +179,8 @@ fn a_stanza_from_user_to_user_is_logged_once_and_who_is_typing_is_not() {
     let message =
         |payload: Element| Element::new("message", ns::CLIENT).with("to", "bob@h/1").with("type", "chat").with_child(payload);
     let ask = |payload: Element| RequestKind::DirectStanza(to.clone(), Stanza::from_element(message(payload)).unwrap());
-    let request = Request { session: session("ann"), generation: 0, login_version: 0, number: 9, floor: 9, kind: ask(body) };
+    let request =
+        Request { session: session("ann"), generation: 0, login_version: 0, stream: None, number: 9, floor: 9, kind: ask(body) };
     assert!(bench.repeat(&request).is_empty(), "not before it is committed");
     bench.repeat(&request);
     assert_eq!(bench.log.len(), 1);
@@ -204,7 +205,7 @@ fn a_home_goes_by_another_setting_from_the_moment_in_which_it_is_told() {
     let bind = |bench: &mut Bench, id: u64| {
         let (session, attachment) = (second(id), Default::default());
         let kind = RequestKind::Session(SessionRequest::Bind { session: session.clone(), attachment, options: None });
-        bench.repeat(&Request { session, generation: 0, login_version: 0, number: 1, floor: 1, kind });
+        bench.repeat(&Request { session, generation: 0, login_version: 0, stream: None, number: 1, floor: 1, kind });
         bench.log.len()
     };
     bench.replica.set(HomeSettings { grace_ms: 1000, sessions_per_account_max: 1, feature_level: FEATURE_LEVEL });

@@ -49,6 +49,7 @@ fn member(number: usize, text: Option<usize>) -> Item {
         roles: Vec::new(),
         until: None,
         is_of_team: false,
+        keeps_wish: false,
     }
 }
 

@@ -90,7 +90,7 @@ proptest! {
             // An edge passes on only the replies that it waits for.
             for answer in &frame.answers {
                 let session = PEOPLE.map(session).into_iter().find(|session| session.id == answer.session).unwrap();
-                edge.ask(Request { session, generation: 0, login_version: 0, number: answer.number, floor: 0, kind: RequestKind::Unreadable }, 0, &mut out);
+                edge.ask(Request { session, generation: 0, login_version: 0, stream: None, number: answer.number, floor: 0, kind: RequestKind::Unreadable }, 0, &mut out);
             }
             edge.deliver(edge.have().unwrap_or(0), frame, &table, &mut out).unwrap();
             let live = table.sent.take().into_iter();
@@ -301,8 +301,10 @@ fn a_session_does_not_move_with_a_snapshot_of_an_outdated_revision() {
 fn of_two_nodes_that_resume_a_session_at_once_the_later_one_is_told_so() {
     let mut bench = with_a_session_whose_node_has_restarted();
     let kind = RequestKind::Resume(Resume { moves: 1, after: bench.index, of_account: true, revision: 2 });
-    let (request, mut out) =
-        (Request { session: session("bob"), generation: 0, login_version: 0, number: 1 << 32, floor: 1, kind }, Vec::new());
+    let (request, mut out) = (
+        Request { session: session("bob"), generation: 0, login_version: 0, stream: None, number: 1 << 32, floor: 1, kind },
+        Vec::new(),
+    );
     for edge in [HERE, Incarnation { number: 2, ..THERE }] {
         bench.replica.request(edge, &request, &bench.context, &mut out);
     }

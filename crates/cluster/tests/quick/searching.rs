@@ -45,6 +45,7 @@ impl Logged {
             trashes: false,
             trashes_temporary: false,
             forgets_answered: false,
+            dates_members: false,
             change,
         };
         assert!(!self.shard.apply(self.index, &entry).void);

@@ -47,6 +47,7 @@ impl Kept {
         let request = RoomRequest {
             session: session.clone(),
             login_version: 0,
+            stream: None,
             attachment,
             number: 1,
             floor: 1,
@@ -79,6 +80,7 @@ impl Kept {
             time: Timestamp(1_700_000_000_000 + self.index),
             origin,
             notes_use: true,
+            dates_members: true,
             archives: true,
             change,
         };

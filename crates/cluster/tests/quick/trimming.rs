@@ -251,3 +251,21 @@ fn a_retraction_in_the_trash_wipes_the_message_and_its_corrections_for_good() {
     assert!(site.bench.replica.shard().room(&site.bench.room).is_some());
     assert_eq!(site.stored(), "gamma");
 }
+
+#[test]
+fn the_history_omits_the_waiting_lines_that_markers_have_displaced() {
+    let mut site = play(FEATURE_LEVEL, &[]);
+    let displayed = Element::new("displayed", ns::CHAT_MARKERS).with("id", "1");
+    let marker = Element::new("message", ns::CLIENT).with("type", "groupchat").with_child(displayed);
+    site.bench.ask_each("ann", [marker.clone(), marker]);
+
+    let history = |site: &mut Site, who: &str| {
+        let joined = [site.bench.ask(who, join(who)), site.bench.commit_all()].concat().concat();
+        Vec::from_iter(LINES.into_iter().filter(|line| joined.contains(line))).join(" ")
+    };
+    site.play(&[Set(MESSAGES, "3")]);
+    assert_eq!(history(&mut site, "bob"), "gamma");
+
+    site.bench.ask_each("ann", [configure(MESSAGES, "5")]);
+    assert_eq!(history(&mut site, "cat"), "alpha beta gamma");
+}

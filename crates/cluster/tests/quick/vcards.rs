@@ -34,7 +34,7 @@ fn set(bench: &mut Bench, who: &str, vcard: Option<Fragment>) {
 
 /// The verdict on a request that must not be logged. Both must survive the wire.
 fn verdict(bench: &mut Bench, who: &str, number: u64, kind: RequestKind) -> Verdict {
-    let request = Request { session: session(who), generation: 0, login_version: 0, number, floor: number, kind };
+    let request = Request { session: session(who), generation: 0, login_version: 0, stream: None, number, floor: number, kind };
     let ToHome::Request(request) = ToHome::decode(&ToHome::Request(Box::new(request)).encode()).unwrap() else { panic!() };
     let mut out = Vec::new();
     bench.replica.request(HERE, &request, &bench.context, &mut out);
@@ -102,6 +102,7 @@ fn neither_a_late_repeat_nor_the_same_vcard_is_logged() {
     bench.repeat(&Request {
         session: session("ann"),
         login_version: 0,
+        stream: None,
         generation: 0,
         number: 5,
         floor: 4,

@@ -31,7 +31,7 @@ fn with_a_hidden_room() -> Bench {
 fn commit(bench: &mut Bench, edge: Incarnation, session: Session, kind: RequestKind) {
     (bench.number, bench.index) = (bench.number + 1, bench.index + 1);
     let (request, mut out) =
-        (Request { session, generation: 0, login_version: 0, number: bench.number, floor: 0, kind }, Vec::new());
+        (Request { session, generation: 0, login_version: 0, stream: None, number: bench.number, floor: 0, kind }, Vec::new());
     bench.replica.request(edge, &request, &bench.context, &mut out);
     let Some(HomeOutput::Propose(entry)) = out.first() else { panic!("{out:?}") };
     bench.replica.committed(bench.index, entry, 0, &mut Vec::new()).unwrap();

@@ -91,5 +91,7 @@ pub enum Item {
         until: Option<Expiry>,
         /// Whether the membership is a group's. Since feature level 19.
         is_of_team: bool,
+        /// Whether the member's wish for copies outlasts a change of its nick. Since feature level 22.
+        keeps_wish: bool,
     },
 }

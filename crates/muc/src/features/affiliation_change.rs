@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Condition, Element, Nick, ns};
+use conclave_xmpp::{BareJid, Condition, Element, Feature, Nick, ns};
 
 use crate::affiliation::{Affiliate, Affiliation};
 use crate::change::{Actor, Change, Item, Moderation};
@@ -67,13 +67,17 @@ pub(crate) fn is_stored(existing: &RoomState, item: &Item) -> bool {
 
 /// The record that an affiliation item stores, and whose it is.
 fn record<'a>(existing: &RoomState, item: &'a Item) -> Option<(&'a BareJid, Affiliate)> {
-    let Item::Affiliation { ref jid, affiliation, ref nick, ref reason, until, is_of_team, .. } = *item else { return None };
+    let Item::Affiliation { ref jid, affiliation, ref nick, ref reason, until, is_of_team, keeps_wish, .. } = *item else {
+        return None;
+    };
+    let continued = existing.affiliates.get(jid).filter(|_| affiliation >= Affiliation::Member);
+
     // Only the member sets its wish, which ends with its nick or its membership.
-    let keeps_wish = |former: &Arc<Affiliate>| former.wants_copies && former.nick == *nick && affiliation >= Affiliation::Member;
-    let wants_copies = existing.affiliates.get(jid).is_some_and(keeps_wish);
+    let wants_copies = continued.is_some_and(|former| former.wants_copies && (keeps_wish || former.nick == *nick));
+    let since = continued.and_then(|former| former.since);
 
     let (nick, reason) = (nick.clone(), reason.clone());
-    Some((jid, Affiliate { affiliation, nick, reason, until, is_of_team, is_of_domain: false, wants_copies }))
+    Some((jid, Affiliate { affiliation, nick, reason, until, is_of_team, is_of_domain: false, wants_copies, since }))
 }
 
 fn check_ban(asker: &Asker, jid: &BareJid) -> Result<(), Refusal> {
@@ -112,7 +116,8 @@ pub(crate) fn with_consequences(
 
     // Clients resubmit whole member lists. That must not turn a group's membership into the account's own.
     let is_of_team = affiliation == Affiliation::Member && existing.is_team_member(&jid);
-    Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until: None, is_of_team }
+    let keeps_wish = nick.is_some() && existing.derived.index.wishes.contains(&jid) && service.has(Feature::LastingWishes);
+    Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until: None, is_of_team, keeps_wish }
 }
 
 /// Builds a change that removes an affiliation or a ban. The actor is the service, not a user. `roles` are the new roles of the
@@ -128,6 +133,7 @@ pub(crate) fn revocation(jid: &BareJid, reason: &str, roles: Vec<(Nick, Role)>) 
         roles,
         until: None,
         is_of_team: false,
+        keeps_wish: false,
     };
     Change::Moderate(Moderation { actor: None, items: vec![item], is_noted: false })
 }

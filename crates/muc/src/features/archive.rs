@@ -11,7 +11,7 @@ use crate::archive::{self, ArchiveRequest, Archived, ArchivedMessage, InMemory, 
 use crate::change::{Change, Entry};
 use crate::effect::{Audience, Effect, GroupchatMessage, What};
 use crate::features::access::{self, Viewer};
-use crate::features::{announcement, retention, retraction, trimming};
+use crate::features::{announcement, membership_dates, retention, retraction, trimming};
 use crate::message_view::is_tombstone;
 use crate::moving::ImportedMessage;
 use crate::refusal::Refusal;
@@ -130,7 +130,8 @@ fn query(iq: &RoomIq, asked: ArchiveRequest) -> Query {
         asker: existing.occupant_id(&jid),
         sees_jids: is_admin || is_moderator,
         is_non_anonymous: existing.config.non_anonymous,
-        retention: retention::in_force(&existing.config, context),
+        retention: retention::for_reader(existing, &jid, context),
+        unread_since: membership_dates::unread_since(existing, &jid, context.now),
         trimmed: existing.trimmed(),
         asked,
         fetched: None,

@@ -7,8 +7,8 @@ use conclave_xmpp::{BareJid, Element, Feature, Iq, Nick, ns};
 
 use crate::affiliation::Affiliation;
 use crate::features::{
-    account_mute, affiliation_change, announcement, archive, create, idle, import, invitation, occupant_avatar, offline_copies,
-    preview, role_change, service_retraction, teams,
+    account_mute, affiliation_change, announcement, archive, create, idle, import, invitation, membership_dates, occupant_avatar,
+    offline_copies, preview, role_change, service_retraction, teams,
 };
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq, RoomRequest};
@@ -42,6 +42,7 @@ pub(crate) fn decide(
         "head" => Ok(import::head(iq)),
         "import" => import::decide_messages(iq),
         "import-subject" => import::decide_subject(iq),
+        "import-dates" => membership_dates::decide_import(iq),
         "import-wish" => offline_copies::decide_import(iq),
         "say" | "say-as" | "post" => announcement::decide(iq),
         "mute" => account_mute::decide_mute(iq),

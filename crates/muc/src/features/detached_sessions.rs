@@ -126,7 +126,7 @@ impl News {
     pub fn of(former: Option<&Occupant>, join: &Join, shown: &Shown) -> News {
         let came_back = |former: &&Occupant| join.replaces.as_ref().is_some_and(|replaced| former.seat(replaced).is_some());
         match former.filter(came_back) {
-            Some(former) if former.presence() != (shown.presence.clone(), shown.lang.clone()) => News::Presence,
+            Some(former) if former.presence() != shown.occupant.presence() => News::Presence,
             Some(former) if !former.jids().eq(shown.occupant.jids()) => News::RealJid,
             Some(_) => News::Nothing,
             None => News::Presence,

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{Feature, Field, FieldKind, FullJid, Presence, Timestamp, ns};
+use conclave_xmpp::{BareJid, Feature, Field, FieldKind, FullJid, Presence, Timestamp, ns};
 
 use crate::archive::{Retention, place_of};
 use crate::change::{Change, HistoryWish};
 use crate::config::{ConfigField, RoomConfig, number_of};
 use crate::effect::{Effect, GroupchatMessage, View, What};
-use crate::features::retention;
+use crate::features::{retention, trimming};
 use crate::lazy_queue::QueueItem;
 use crate::request::Context;
 use crate::room::{Room, RoomState};
@@ -54,11 +54,16 @@ impl QueueItem for GroupchatMessage {
 }
 
 /// The history that a joining client requests, with relative times resolved. The request is capped by the service's current
-/// history limit and the archive's retention limits, even if the room holds more messages.
-pub(crate) fn wish(stanza: &Presence, config: &RoomConfig, context: &Context) -> HistoryWish {
-    let wish = asked_for(stanza, config, context.now);
-    let kept = retention::in_force(config, context);
-    let max = u64::from(context.service.history_max).min(kept.messages_max.unwrap_or(u64::MAX));
+/// history limit and by what the archive would show `reader`, even if the room holds more messages.
+pub(crate) fn wish(stanza: &Presence, existing: &RoomState, reader: &BareJid, context: &Context) -> HistoryWish {
+    let wish = asked_for(stanza, &existing.config, context.now);
+    let kept = retention::for_reader(existing, reader, context);
+
+    // Counting decodes the history, which many joins do not want.
+    let shown = if wish.stanzas == Some(0) { None } else { trimming::history_shown(existing) };
+
+    let limits = [kept.messages_max, shown];
+    let max = limits.into_iter().flatten().fold(u64::from(context.service.history_max), u64::min);
     HistoryWish { stanzas: Some(wish.stanzas.map_or(max, |stanzas| stanzas.min(max))), since: wish.since.max(kept.since), ..wish }
 }
 

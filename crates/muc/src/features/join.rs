@@ -80,7 +80,7 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest, cont
     let renamed = nickname::is_changed(stanza, &nick);
     let replaces = detached_sessions::comes_back(existing, &request.session, &nick);
     let seat = as_before(existing, &nick, replaces.as_ref(), seat, stanza);
-    let history = history::wish(stanza, &existing.config, context);
+    let history = history::wish(stanza, existing, &jid, context);
     let assigned_voice = guard::assigned_voice(request, role);
     let is_assigned_visitor = guard::is_assigned_visitor(request, context);
     let is_privileged = privilege::is_needed_to_join(room, stanza, request, context, role);
@@ -120,7 +120,7 @@ pub(crate) fn decide_again(
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     let role = existing.occupants.get(&nick).map_or(occupant.role, |occupant| occupant.role);
-    let history = history::wish(stanza, &existing.config, context);
+    let history = history::wish(stanza, existing, &occupant.jid, context);
     let seat = seat(stanza, request, context)?;
     let stays = nick == occupant.nick;
     let replaces = detached_sessions::comes_back(existing, &request.session, &nick).filter(|_| stays);

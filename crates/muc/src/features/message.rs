@@ -95,6 +95,7 @@ pub(crate) fn said(existing: &RoomState, occupant: &Occupant, stanza: &MessageSt
             && existing.archive.is_some()
             && context.service.has(Feature::PausedArchiveIds),
         slowed: None,
+        remote: None,
     }
 }
 

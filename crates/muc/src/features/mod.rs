@@ -17,7 +17,7 @@
 //! | §7.2.15, §7.3, §8.1 | the subject | `subject` |
 //! | §7.4 | groupchat messages | `message` |
 //! | XEP-0500 | slow mode | `slow_mode` |
-//! | §7.5 | private messages | `private_message` |
+//! | §7.5 | private messages, and their carbons | `private_message`, `private_carbons` |
 //! | XEP-0191 | the addresses by which users block an occupant | `blocking` |
 //! | §7.2.2-7.2.4, §7.7 | presence, and which presences each viewer sees | `presence` |
 //! | §7.8.2, §7.13, §8.6 | messages to the room itself | `non_groupchat` |
@@ -36,6 +36,8 @@
 //! | XEP-0313 | the archive | `archive` |
 //! | XEP-0313 §6.1.2 | who may read messages without joining | `access` |
 //! | XEP-0313 §3.2 | how long the archive keeps messages | `retention` |
+//! | none | when a membership began, and what its member may read | `membership_dates` |
+//! | none | messages that another server repeats | `remote_duplicates` |
 //! | XEP-0424, 0425 | retracting messages | `retraction`, `correction` |
 //! | XEP-0363 | the messages that link files | `file_links` |
 //! | none | erasure by a room's own limits | `trimming` |
@@ -103,6 +105,7 @@ pub(crate) mod leave;
 pub(crate) mod listed;
 pub(crate) mod mediated_invitation;
 pub(crate) mod members_only;
+pub(crate) mod membership_dates;
 pub(crate) mod mention;
 pub(crate) mod message;
 pub(crate) mod nickname;
@@ -114,11 +117,13 @@ pub(crate) mod password;
 pub(crate) mod post_ids;
 pub(crate) mod presence;
 pub(crate) mod preview;
+pub(crate) mod private_carbons;
 pub(crate) mod private_message;
 pub(crate) mod privilege;
 pub(crate) mod probe;
 pub(crate) mod rank_lists;
 pub(crate) mod register;
+pub(crate) mod remote_duplicates;
 mod remote_replies;
 pub(crate) mod removed_members;
 pub(crate) mod retention;

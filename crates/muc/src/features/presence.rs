@@ -102,7 +102,7 @@ impl Shown {
     }
 
     pub(crate) fn with(room: &BareJid, occupant: &Arc<Occupant>, affiliation: Affiliation, hats: Option<Fragment>) -> Shown {
-        let (presence, lang) = occupant.presence();
+        let (presence, lang) = occupant.shown_presence();
         Shown {
             room: room.clone(),
             occupant: occupant.clone(),

@@ -6,15 +6,15 @@ use conclave_xmpp::{
 };
 
 use crate::affiliation::Affiliation;
-use crate::change::{Change, Private};
+use crate::change::{Change, Entry, Private};
 use crate::config::{AllowPm, ConfigField, unknown_choice};
 use crate::effect::{Audience, Effect, What};
-use crate::features::remote_replies;
+use crate::features::{private_carbons, remote_replies};
 use crate::occupant::Seat;
 use crate::planted::{self, Bug};
 use crate::refusal::Refusal;
 use crate::render::cleaned_message;
-use crate::request::{Context, RoomRequest};
+use crate::request::{Context, RoomMessage, RoomRequest};
 use crate::role::Role;
 use crate::room::{Outcome, Room, RoomState};
 
@@ -52,7 +52,8 @@ pub(crate) fn form_value(allowed: AllowPm) -> &'static str {
     CHOICES.iter().find(|(_, _, choice)| *choice == allowed).map_or("anyone", |(_, value, _)| value)
 }
 
-pub(crate) fn decide(room: &Room, stanza: &MessageStanza, to: &Nick, request: &RoomRequest) -> Result<Outcome, Refusal> {
+pub(crate) fn decide(sent: &RoomMessage, to: &Nick) -> Result<Outcome, Refusal> {
+    let RoomMessage { room, stanza, request, .. } = *sent;
     let (existing, sender) = room.must_be_occupant(&request.session)?;
     let Some(receiver) = existing.occupants.get(to) else {
         return Err(Refusal::item_not_found("§7.5: no occupant has that nickname"));
@@ -72,6 +73,8 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, to: &Nick, request: &R
         id: stanza.head.id.clone(),
         lang: stanza.head.lang.clone(),
         content: cleaned_message(stanza),
+        remote: None,
+        is_copied: private_carbons::are_due(sent, sender),
     })))
 }
 
@@ -130,7 +133,7 @@ pub(crate) fn may_send(existing: &RoomState, sender: &BareJid, role: Role) -> bo
     }
 }
 
-pub(crate) fn apply(room: &Room, private: &Private) -> Vec<Effect> {
+pub(crate) fn apply(room: &Room, private: &Private, entry: &Entry) -> Vec<Effect> {
     let sender = room.existing.as_deref().and_then(|existing| existing.occupants.get(&private.from));
     let Some(sender) = sender else { return Vec::new() };
     let what = What::Private {
@@ -140,7 +143,10 @@ pub(crate) fn apply(room: &Room, private: &Private) -> Vec<Effect> {
         sender: room.addresses_seen_by(&private.from, &private.to),
     };
     let to = if planted::is(Bug::WhisperAstray) { neighbour(room, &private.to) } else { private.to.clone() };
-    vec![Effect::Send { to: Audience::Occupant(to), what }]
+
+    let mut effects = vec![Effect::Send { to: Audience::Occupant(to), what }];
+    effects.extend(entry.origin.as_ref().and_then(|origin| private_carbons::effect(room, private, sender, &origin.session)));
+    effects
 }
 
 /// For a planted bug: the nick that follows `nick` in sort order, wrapping around.

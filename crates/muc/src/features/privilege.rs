@@ -153,7 +153,8 @@ fn described(existing: &RoomState, change: &Change) -> Option<(&'static str, Vec
         Change::Message(_) | Change::Subject { .. } | Change::Private(_) => return None,
         Change::Register { .. } | Change::Unregister { .. } => return None,
 
-        Change::Announce(_) | Change::Create(_) | Change::Import(_) | Change::ImportSubject(_) => return None,
+        Change::Announce(_) | Change::Create(_) => return None,
+        Change::Import(_) | Change::ImportSubject(_) | Change::ImportDates(_) => return None,
         Change::TrimHistory(_) | Change::Trim(_) | Change::Unmute(_) => return None,
         Change::Detach { .. } | Change::Reattach { .. } | Change::Expire { .. } | Change::Lost { .. } => return None,
     })

@@ -1,12 +1,14 @@
 //! Archive retention: limits on the age and number of a room's messages. A message beyond a limit is hidden from queries at once.
 //! Until [it is erased](super::trimming), raising the limit makes the message visible again.
 
-use conclave_xmpp::{Feature, Field, FieldKind, Timestamp};
+use conclave_xmpp::{BareJid, Feature, Field, FieldKind, Timestamp};
 
 use crate::archive::Retention;
 use crate::clock_gaps::ClockGaps;
 use crate::config::{ConfigField, RoomConfig, number_of, show_boolean};
+use crate::features::membership_dates;
 use crate::request::{Context, Service};
+use crate::room::RoomState;
 
 const DAY_MS: u64 = 86_400_000;
 
@@ -59,6 +61,12 @@ pub(crate) fn settle(old: &RoomConfig, new: &mut RoomConfig, service: &Service) 
 pub(crate) fn in_force(config: &RoomConfig, context: &Context) -> Retention {
     let own = of_room(config, context.now, &context.service.clock_gaps);
     Retention { since: own.since.max(of_service(context).since), ..own }
+}
+
+/// The limits in force, and the beginning of the reader's membership if the room hides what came before.
+pub(crate) fn for_reader(existing: &RoomState, reader: &BareJid, context: &Context) -> Retention {
+    let kept = in_force(&existing.config, context);
+    Retention { since: kept.since.max(membership_dates::readable_since(existing, reader, context)), ..kept }
 }
 
 pub(crate) fn of_room(config: &RoomConfig, now: Timestamp, gaps: &ClockGaps) -> Retention {

@@ -47,6 +47,8 @@ pub struct Trimming {
     pub erased: Oldest,
     /// The oldest first.
     pub waiting: Vec<Waiting>,
+    /// The room's limit of messages when the home last found those hidden; 0 without such a limit, or if none wait.
+    pub messages_max: u32,
 }
 
 /// Asks which messages a room's limits hide at one moment.
@@ -87,7 +89,7 @@ impl Trimming {
         let has_room = is_apart && (self.waiting.len() as u64) < WAITING_MAX;
         let newest = has_room.then_some(Waiting { hidden, since: wait.now });
 
-        let mut next = Trimming { erased: self.erased, waiting: Vec::new() };
+        let mut next = Trimming { erased: self.erased, ..Trimming::default() };
         let mut covered = self.erased;
         for Waiting { hidden: earlier, since } in self.waiting.iter().copied().chain(newest) {
             let still_hidden = if planted::is(Bug::ShownLinesErased) { earlier } else { earlier.common(hidden) };
@@ -149,7 +151,10 @@ impl Room {
         }
 
         let present = existing.trimming.clone().unwrap_or_default();
-        let next = present.after(Oldest { archive: in_archive, history: query.in_history }, wait);
+        let mut next = present.after(Oldest { archive: in_archive, history: query.in_history }, wait);
+        if !next.waiting.is_empty() {
+            next.messages_max = existing.config.archive_messages;
+        }
         (next != *present).then(|| Change::Trim(Arc::new(next)))
     }
 
@@ -181,6 +186,18 @@ impl RoomState {
             Arc::make_mut(self.trimming.get_or_insert_default()).erased.archive = trimmed;
         }
     }
+}
+
+/// How many messages of the history are newer than all that wait for their erasure. `None` if the limit of messages tells that.
+///
+/// The archive counts markers and reactions against the limit. The history lacks them, so its messages reach further back.
+pub(crate) fn history_shown(existing: &RoomState) -> Option<u64> {
+    let trimming = existing.trimming.as_ref()?;
+    let last = trimming.waiting.iter().map(|waiting| waiting.hidden.archive).max()?;
+
+    // A raised limit shows the messages again before the home has followed it.
+    let is_still_hidden = (1..=trimming.messages_max).contains(&existing.config.archive_messages);
+    is_still_hidden.then(|| existing.history.iter().filter(|message| place_of(&message.stanza_id) > Some(last)).count() as u64)
 }
 
 pub(crate) fn apply(room: &mut Room, trimming: &Arc<Trimming>) -> Vec<Effect> {

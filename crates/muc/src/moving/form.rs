@@ -16,12 +16,13 @@ const ARCHIVING: &str = "enablearchiving";
 const WHISPERS_OF_VISITORS: &str = "allow_private_messages_from_visitors";
 
 /// Fields of ejabberd or of a higher feature level, each with a value that loses nothing, because Conclave behaves like that anyway.
-const NEUTRAL: [(&str, &str); 9] = [
+const NEUTRAL: [(&str, &str); 10] = [
     ("allow_query_users", "1"),
     ("allow_subscription", "0"),
     ("allow_visitor_nickchange", "1"),
     ("allow_visitor_status", "1"),
     ("allow_voice_requests", "1"),
+    ("archivesincemembership", "0"),
     ("captcha_protected", "0"),
     ("enable_hats", "0"),
     ("siteonly", "default"),
@@ -29,7 +30,8 @@ const NEUTRAL: [(&str, &str); 9] = [
 ];
 
 /// The fields that keep strangers out, silent, or ignorant of addresses.
-const PROTECTIVE: [&str; 8] = [
+const PROTECTIVE: [&str; 9] = [
+    "archivesincemembership",
     "membersonly",
     "siteonly",
     "passwordprotectedroom",

@@ -1,21 +1,24 @@
 //! Plans the requests that make a room equal to its file. They are tried on a room in memory first, so a dry run finds what the
 //! rules would refuse.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use conclave_xmpp::{Element, Timestamp, ns};
+use conclave_xmpp::{Element, Feature, Timestamp, ns};
 
 use super::form::{Translation, translate};
 use super::way_back::{LaterDecisions, gains, keep_closed};
 use super::{RoomHead, message};
 use crate::config::{FIELDS, RoomConfig};
 use crate::features::admin::ITEMS_MAX;
-use crate::features::offline_copies;
+use crate::features::{membership_dates, offline_copies};
 use crate::service_request::{RoomOptions, ServiceRequest, affiliation_item};
 use crate::{Affiliation, Context, Entry, Outcome, Room};
 
 /// The maximum size of the items in one request, so that they fit into a log entry.
 const ITEMS_BYTES_MAX: usize = 256 * 1024;
+
+/// The maximum number of dates in one request. With the longest JIDs, they fit into a log entry.
+const DATES_MAX: usize = 200;
 
 /// The description of a room until its import has set the real options. It tells such a room from one that an admin has closed.
 const UNFINISHED: &str = "This room is being imported.";
@@ -59,6 +62,10 @@ impl ImportPlan {
         for request in changed_wishes(&[], &file.items) {
             plan.losses
                 .extend(trial.ask(&request).err().map(|why| format!("a member's wish for messages during its absence: {why}")));
+        }
+
+        for request in plan.dates(&[], &file.items) {
+            trial.ask(&request)?;
         }
 
         let vcard = file.vcard.clone().map(|vcard| ("vCard", ServiceRequest::SetVCard(vcard)));
@@ -116,6 +123,9 @@ impl ImportPlan {
             }
         }
         requests.extend(changed_wishes(&present.items, &target.items));
+        if !requests.is_empty() || present.form != target.form {
+            requests.extend(self.dates(&present.items, &target.items));
+        }
 
         let vcard = || ServiceRequest::SetVCard(target.vcard.clone().unwrap_or_else(|| Element::new("vCard", ns::VCARD)));
         requests.extend((present.vcard != target.vcard).then(vcard));
@@ -127,6 +137,25 @@ impl ImportPlan {
     /// Whether `present` is still as [`ImportPlan::creation`] makes it.
     pub fn is_closed(present: &RoomHead, context: &Context) -> bool {
         present.items.is_empty() && translate(&present.form, &context.service).is_ok_and(|form| form.config.members_only)
+    }
+
+    /// The room dates a new member by the time of the import. These requests give it the file's date instead, or none. A date that
+    /// `present` shows stays, because that member may have been removed and admitted again since the file was written.
+    fn dates(&self, present: &[Element], target: &[Element]) -> Vec<ServiceRequest> {
+        if !Feature::MembershipDates.exists_at(self.feature_level) {
+            return Vec::new();
+        }
+
+        let is_dated = |item: &&Element| item.children().any(membership_dates::is_mark);
+        let dated: BTreeSet<_> = present.iter().filter(is_dated).map(|item| item.attribute("jid")).collect();
+        let is_due = |item: &&Element| rank_of(item) >= Some(Affiliation::Member) && !dated.contains(&item.attribute("jid"));
+
+        let shortened = |item: &Element| {
+            let date = item.children().filter(|child| membership_dates::is_mark(child)).cloned();
+            Element::new("item", ns::MUC_ADMIN).with_some("jid", item.attribute("jid")).with_children(date)
+        };
+        let due: Vec<_> = target.iter().filter(is_due).map(shortened).collect();
+        due.chunks(DATES_MAX).map(|items| ServiceRequest::ImportDates(items.to_vec())).collect()
     }
 
     /// A room refuses the options of a higher feature level.
@@ -158,7 +187,15 @@ impl ImportPlan {
 impl Trial<'_> {
     fn ask(&mut self, request: &ServiceRequest) -> Result<(), String> {
         if let Outcome::Log(change) = request.decided_by(&self.room, self.context).map_err(|refusal| refusal.to_string())? {
-            self.room.apply(&Entry { index: 0, time: self.context.now, origin: None, notes_use: false, archives: true, change });
+            self.room.apply(&Entry {
+                index: 0,
+                time: self.context.now,
+                origin: None,
+                notes_use: false,
+                archives: true,
+                dates_members: false,
+                change,
+            });
         }
         Ok(())
     }
@@ -211,7 +248,7 @@ fn changed_items(present: &[Element], target: &[Element]) -> Vec<Element> {
         let is_same = |new: &Element| {
             old.attributes() == new.attributes()
                 && old.child("ends", ns::MODERATION) == new.child("ends", ns::MODERATION)
-                && new.children().all(|child| old.children().any(|other| other == child))
+                && new.children().all(|child| membership_dates::is_mark(child) || old.children().any(|other| other == child))
         };
         new.is_some_and(is_same) || (!has_owner && rank_of(old) == Some(Affiliation::Owner))
     };

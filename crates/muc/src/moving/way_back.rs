@@ -80,6 +80,9 @@ pub(super) fn keep_closed(file: &mut RoomConfig, present: &RoomConfig, service: 
     if holds(file.guests > present.guests, "guests") {
         file.guests = present.guests;
     }
+    if holds(present.archive_since_membership && !file.archive_since_membership, "archivesincemembership") {
+        file.archive_since_membership = true;
+    }
     if holds(present.moderated && !file.moderated, "moderatedroom") {
         file.moderated = true;
     }

@@ -26,6 +26,8 @@ struct Rights {
     enter: Access,
     speak: Access,
     read: Access,
+    /// How many messages that read may show.
+    readable: usize,
     role: Role,
     affiliation: Affiliation,
 }

@@ -47,6 +47,7 @@ fn what_the_first_level_logged_keeps_the_id_that_it_had() {
         feed_only: false,
         unstored_id: false,
         is_archive_paused: false,
+        remote: None,
     };
     stage.happen(Change::Message(said));
     let last = stage.room.state().unwrap().history.iter().last().cloned().unwrap();

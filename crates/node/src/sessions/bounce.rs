@@ -46,6 +46,7 @@ pub(crate) async fn bounce(hub: Weak<Hub>, mut bounces: mpsc::Receiver<Bounce>) 
             session: Session { jid: from, id: hub.own.id },
             generation: 0,
             login_version: 0,
+            stream: None,
             number,
             floor: number,
             kind,

@@ -200,8 +200,15 @@ impl Hub {
             Numbered { number, floor: number }
         });
         let login_version = handle.login_version();
-        let request =
-            Request { session: handle.session.clone(), generation: handle.generation, login_version, number, floor, kind };
+        let request = Request {
+            session: handle.session.clone(),
+            generation: handle.generation,
+            login_version,
+            stream: turn.stream,
+            number,
+            floor,
+            kind,
+        };
         let (done, answer) = oneshot::channel();
         self.put(shard, PendingRequest { request, turn, done: Some(done) });
         answer
@@ -336,7 +343,8 @@ impl Hub {
     fn ask_as(&self, session: &Session, shard: u16, kind: RequestKind) -> HomeDecision {
         let number = self.sessions.next_id();
         let (done, answer) = oneshot::channel();
-        let request = Request { session: session.clone(), generation: 0, login_version: 0, number, floor: number, kind };
+        let request =
+            Request { session: session.clone(), generation: 0, login_version: 0, stream: None, number, floor: number, kind };
         self.put(shard, PendingRequest { request, turn: Turn::default(), done: Some(done) });
         answer
     }

@@ -83,6 +83,8 @@ pub(super) struct Inbound {
     /// In bytes.
     pub size: usize,
     pub guard: AckGuard,
+    /// The number of the stream on which it has come.
+    pub stream: Option<u64>,
 }
 
 pub(super) enum Work {

@@ -36,7 +36,7 @@ impl Reader {
 }
 
 impl Receiver for Reader {
-    fn stanza(&self, stanza: Stanza, guard: AckGuard) {
+    fn stanza(&self, stanza: Stanza, guard: AckGuard, stream: Option<u64>) {
         let Some(mut remote) = RemoteStanza::of(stanza) else { return };
         if let Err(error) = check_remote(&remote, &|| self.0.hub.service()) {
             return self.refuse(&remote, &error, guard);
@@ -73,7 +73,9 @@ impl Receiver for Reader {
         let line = self.0.line_of(&remote);
         self.0.hub.metrics.stanzas_in.inc();
 
-        let Err(reply) = self.0.charge_rates(remote, guard.clone()).and_then(|inbound| self.0.post(inbound)) else { return };
+        let Err(reply) = self.0.charge_rates(remote, guard.clone(), stream).and_then(|inbound| self.0.post(inbound)) else {
+            return;
+        };
         if let Some(line) = line {
             self.0.note_refusal(&line);
         }
@@ -155,7 +157,7 @@ impl Gateway {
 
     /// An address pays for what goes to rooms or into an archive, and its domain for everything.
     /// Returns the stanza with its size, or the error for its sender.
-    fn charge_rates(&self, remote: RemoteStanza, guard: AckGuard) -> Result<Inbound, Option<Encoded>> {
+    fn charge_rates(&self, remote: RemoteStanza, guard: AckGuard, stream: Option<u64>) -> Result<Inbound, Option<Encoded>> {
         let service = self.hub.service();
         let account = remote.from.to_bare();
         let size = byte_rate::size(&remote.stanza);
@@ -172,7 +174,7 @@ impl Gateway {
 
         let counted = self.addresses.locked().rates.count(payers, &remote.stanza, size, ticks::now());
         let Err((per_minute, wait_ms)) = counted else {
-            return Ok(Inbound { remote: Box::new(remote), size: size as usize, guard });
+            return Ok(Inbound { remote: Box::new(remote), size: size as usize, guard, stream });
         };
 
         self.hub.metrics.refused.count(Refused::Budget);
@@ -181,7 +183,7 @@ impl Gateway {
             Excess::Shortened(stanza) => {
                 let size = byte_rate::size(&stanza) as usize;
                 let shortened = RemoteStanza { stanza: *stanza, from: remote.from, to: remote.to };
-                Ok(Inbound { remote: Box::new(shortened), size, guard })
+                Ok(Inbound { remote: Box::new(shortened), size, guard, stream })
             }
         }
     }

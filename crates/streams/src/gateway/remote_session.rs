@@ -221,7 +221,7 @@ impl RemoteSession {
         }
     }
 
-    async fn route(&self, session: &mut OpenSession, meter: &mut Meter, Inbound { mut remote, guard, .. }: Inbound) {
+    async fn route(&self, session: &mut OpenSession, meter: &mut Meter, Inbound { mut remote, guard, stream, .. }: Inbound) {
         // A spammer's inbox is full of stanzas from before the ban.
         if let Err(stopped) = self.gateway.enforce_bans(&mut remote) {
             if let Some(error) = stopped.error() {
@@ -231,6 +231,7 @@ impl RemoteSession {
         }
 
         session.requests.routed = guard.as_ref().map(Arc::downgrade).unwrap_or_default();
+        session.requests.stream = stream;
 
         if !self.gateway.domains.is_rooms(&remote.to) {
             let is_query = matches!(remote.stanza, Stanza::Iq(_)) && remote.to.resource().is_none();

@@ -29,6 +29,8 @@ struct Incoming<'a> {
     streams: &'a Arc<Streams>,
     trust: &'a Trust,
     address: SocketAddr,
+    /// Is random, so that it also differs from those of an earlier gateway.
+    number: u64,
     connection: RemoteConnection<FromServer>,
     acks: Acknowledgements,
     /// When the stream has been unproven or idle for too long.
@@ -58,6 +60,7 @@ pub(super) async fn serve(streams: Arc<Streams>, listener: Listener, accepted: A
         streams: &streams,
         trust,
         address,
+        number: u64::from_le_bytes(seed::fresh().as_chunks().0[0]),
         connection,
         acks: Acknowledgements::new(streams.gate.clone()),
         deadline,
@@ -157,7 +160,7 @@ impl Incoming<'_> {
 
         match event {
             Event::AckRequested => self.acks.request(),
-            event => self.streams.gate.pass(event, self.acks.guard(self.connection.machine.counted())),
+            event => self.streams.gate.pass(event, self.acks.guard(self.connection.machine.counted()), Some(self.number)),
         }
     }
 

@@ -59,7 +59,7 @@ async fn try_sender(
             Event::Stanza(Stanza::Iq(iq)) if iq.head.id.as_deref() == Some(TRIAL_ID) && iq.head.to.as_ref() == Some(first) => {
                 return Ok(());
             }
-            event => gate.pass(event, None),
+            event => gate.pass(event, None, None),
         }
     }
 }

@@ -175,7 +175,7 @@ async fn read<R: Role>(
             Ok(_) if stop.is_cancelled() => return aborted(),
             Ok(Event::Acknowledged(count)) => acks.send_modify(|acks| acks.handled = count),
             Ok(Event::AckRequested) => acks.send_modify(|acks| acks.requests += 1),
-            Ok(event) => gate.pass(event, None),
+            Ok(event) => gate.pass(event, None, None),
             Err(end) => return end,
         }
     }

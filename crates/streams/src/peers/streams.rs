@@ -49,9 +49,9 @@ impl Gate {
         self.receiver.locked().clone()
     }
 
-    pub fn pass(&self, event: Event, guard: AckGuard) {
+    pub fn pass(&self, event: Event, guard: AckGuard, stream: Option<u64>) {
         match (event, self.receiver()) {
-            (Event::Stanza(stanza), Some(receiver)) => receiver.stanza(stanza, guard),
+            (Event::Stanza(stanza), Some(receiver)) => receiver.stanza(stanza, guard, stream),
             (Event::Refused { from, to, reply }, Some(receiver)) => receiver.refused(&from, &to, reply, guard),
             (Event::Dropped(why), _) => debug!("dropped an element of a peer: {why}"),
             _ => {}

@@ -33,7 +33,7 @@ struct Recorder {
 }
 
 impl Receiver for Recorder {
-    fn stanza(&self, stanza: Stanza, guard: AckGuard) {
+    fn stanza(&self, stanza: Stanza, guard: AckGuard, _stream: Option<u64>) {
         self.guards.locked().push(guard);
         let _ = self.lines.send(stanza.head().id.as_deref().unwrap().to_owned());
     }

@@ -209,7 +209,10 @@ pub(super) fn count<Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
     let read = |wanted: &Wanted| source.page_to_count(wanted);
     let stop = scan_back(read, range, ROOM_SCAN, |record| {
         let message = record.scanned();
-        if query.hides(record.index(), &message) {
+        let is_before_membership = Some(record.time()) < query.unread_since();
+        count.has_reached_read |= is_before_membership;
+
+        if count.is_done() || query.hides(record.index(), &message) {
             count.pass(record);
         } else {
             count.add(record, &message);

@@ -263,6 +263,7 @@ impl Rooms {
             let asked = conclave_muc::RoomRequest {
                 session,
                 login_version,
+                stream: None,
                 attachment: at,
                 number,
                 floor,
@@ -323,7 +324,7 @@ impl Rooms {
 
         let proposed = home.propose(ShardChange::Room { room: room.clone(), origin, change: change.clone() }, request);
         if proposed {
-            home.shared.ahead.change_room(home.shard, room, &change, home.shared.time);
+            home.shared.ahead.change_room(home.shard, room, &change, home.shared.time, home.shared.settings.feature_level);
             home.shared.ahead.room(room).inspect(|changed| self.voice_pace.settle(changed, &change));
         }
         proposed

@@ -112,7 +112,7 @@ fn change_all(home: &mut HomeContext, change: ShardChange, attachment: Attachmen
     for jid in rooms {
         let room = home.speculative_room(&jid);
         for change in change.changes_of(&room) {
-            home.shared.ahead.change_room(home.shard, &jid, &change, home.shared.time);
+            home.shared.ahead.change_room(home.shard, &jid, &change, home.shared.time, home.shared.settings.feature_level);
         }
     }
 

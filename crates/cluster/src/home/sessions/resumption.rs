@@ -94,6 +94,7 @@ impl Sessions {
                 &room,
                 &Change::Reattach { session: session.clone(), attachment: at },
                 home.shared.time,
+                home.shared.settings.feature_level,
             );
         }
 

@@ -106,6 +106,7 @@ fn of_room(room: RoomState) {
         // No client gets a right or a text from these.
         occupant_key: _,
         post_ids: _,
+        remote_lines: _,
         announced: _,
         retracted: _,
         trimming: _,

@@ -98,6 +98,7 @@ pub(super) fn encode_request(request: &Request) -> proto::Request {
         floor: request.floor,
         generation: request.generation,
         login_version: request.login_version,
+        stream: request.stream,
         which_rooms: which_rooms(&request.kind),
         ask: Some(kind),
     }
@@ -120,8 +121,8 @@ pub(super) fn decode_request(request: proto::Request) -> Decoded<Request> {
         (kind, _) => kind,
     };
 
-    let proto::Request { generation, login_version, number, floor, .. } = request;
-    Ok(Request { session, generation, login_version, number, floor, kind })
+    let proto::Request { generation, login_version, stream, number, floor, .. } = request;
+    Ok(Request { session, generation, login_version, stream, number, floor, kind })
 }
 
 /// Decodes a request. Edges do not send the `attachment` fields, so these get a default value here. The home derives the real

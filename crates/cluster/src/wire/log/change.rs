@@ -64,6 +64,8 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
             sender: sender.clone(),
         })),
         Change::ImportSubject(subject) => To::ImportSubject(subject.as_ref().map(room::encode_subject).unwrap_or_default()),
+        // No check of `level` is needed: homes propose `ImportDates` only from feature level 22 on.
+        Change::ImportDates(dates) => To::ImportDates(proto::MembershipDates { dates: dates.iter().map(encode_date).collect() }),
         Change::Create(whole) => To::Create(proto::WholeRoom {
             config: Some(encode_config(&whole.config)),
             occupant_key: whole.occupant_key.to_vec(),
@@ -74,7 +76,7 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
         Change::Subject { said, text } => {
             To::Subject(proto::Subject { said: Some(encode_said(said, level)), text: text.clone() })
         }
-        Change::Private(private) => To::Private(encode_private(private)),
+        Change::Private(private) => To::Private(encode_private(private, level)),
         Change::Moderate(moderation) if moderation.is_noted && Feature::ModerationLog.exists_at(level) => {
             To::NotedModeration(encode_moderation(moderation, level))
         }
@@ -130,6 +132,7 @@ pub(super) fn decode_change(change: proto::entry::Change, jid: &BareJid) -> Deco
     use proto::entry::Change as From;
     Ok(match change {
         From::Join(join) => Change::Join(decode_join(join)?),
+        From::ImportDates(all) => Change::ImportDates(all.dates.into_iter().map(decode_date).collect()),
         From::Admission(admission) => Change::Admit(Box::new(change::Admission {
             token: admission.token.into(),
             membership: decode_item(admission.membership.ok_or_else(|| lacks("a membership"))?)?,
@@ -335,6 +338,7 @@ fn encode_said(said: &change::Said, level: u32) -> proto::Said {
         feed_only: said.feed_only && Feature::FeedOnlyMessages.exists_at(level),
         unstored_id: said.unstored_id && Feature::UnstoredIds.exists_at(level),
         is_archive_paused: said.is_archive_paused && Feature::PausedArchiveIds.exists_at(level),
+        remote: encode_remote(said.remote.as_ref(), level),
     }
 }
 
@@ -355,6 +359,7 @@ fn decode_said(said: proto::Said) -> change::Said {
         feed_only: said.feed_only,
         unstored_id: said.unstored_id,
         is_archive_paused: said.is_archive_paused,
+        remote: said.remote.map(decode_remote),
     }
 }
 
@@ -409,7 +414,24 @@ fn decode_revision(message: proto::Retracted) -> change::Retracted {
     }
 }
 
-fn encode_private(private: &change::Private) -> proto::Private {
+fn encode_date(date: &change::MembershipDate) -> proto::MembershipDate {
+    proto::MembershipDate { jid: date.jid.to_string(), since_ms: date.since.map(|since| since.0) }
+}
+
+fn decode_date(date: proto::MembershipDate) -> change::MembershipDate {
+    change::MembershipDate { jid: BareJid::from_stored(&date.jid), since: date.since_ms.map(Timestamp) }
+}
+
+fn encode_remote(line: Option<&change::RemoteLine>, level: u32) -> Option<proto::RemoteLine> {
+    let line = line.filter(|_| Feature::RemoteDuplicates.exists_at(level))?;
+    Some(proto::RemoteLine { digest: line.digest.to_string(), stream: line.stream })
+}
+
+fn decode_remote(line: proto::RemoteLine) -> change::RemoteLine {
+    change::RemoteLine { digest: line.digest.into(), stream: line.stream }
+}
+
+fn encode_private(private: &change::Private, level: u32) -> proto::Private {
     let kind = match private.kind {
         MessageKind::Chat => proto::MessageKind::Chat,
         MessageKind::Headline => proto::MessageKind::Headline,
@@ -423,6 +445,8 @@ fn encode_private(private: &change::Private) -> proto::Private {
         id: private.id.as_ref().map(ToString::to_string),
         lang: private.lang.as_ref().map(ToString::to_string),
         content: private.content.as_str().to_owned(),
+        remote: encode_remote(private.remote.as_ref(), level),
+        is_copied: private.is_copied && Feature::PrivateCarbons.exists_at(level),
     }
 }
 
@@ -440,5 +464,7 @@ fn decode_private(private: proto::Private) -> Decoded<change::Private> {
         id: private.id.map(Into::into),
         lang: private.lang.map(Into::into),
         content: Fragment::from_stored(&private.content),
+        remote: private.remote.map(decode_remote),
+        is_copied: private.is_copied,
     })
 }

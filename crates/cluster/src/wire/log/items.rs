@@ -28,7 +28,7 @@ pub(super) fn encode_item(item: &Item, level: u32) -> proto::Item {
             reason: reason.clone(),
             roles: encode_roles(roles),
         }),
-        Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until, is_of_team } => {
+        Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until, is_of_team, keeps_wish } => {
             proto::item::Item::Affiliation(proto::AffiliationItem {
                 jid: jid.to_string(),
                 affiliation: encode_affiliation(*affiliation).into(),
@@ -39,6 +39,7 @@ pub(super) fn encode_item(item: &Item, level: u32) -> proto::Item {
                 until: until.map(encode_end).filter(|_| Feature::TimedModeration.exists_at(level)),
                 // A mark proves that the cluster has its level, even if this home has not heard of that yet.
                 is_of_team: *is_of_team,
+                keeps_wish: *keeps_wish && Feature::LastingWishes.exists_at(level),
             })
         }
     };
@@ -68,6 +69,7 @@ pub(super) fn decode_item(item: proto::Item) -> Decoded<Item> {
             reason: item.reason,
             until: item.until.map(decode_end),
             is_of_team: item.is_of_team,
+            keeps_wish: item.keeps_wish,
         },
     })
 }

@@ -9,12 +9,20 @@ use super::proto;
 
 pub(crate) fn encode_trimming(trimming: &Trimming) -> proto::Trimming {
     let waiting = |waiting: &Waiting| proto::Waiting { hidden: Some(encode_oldest(waiting.hidden)), since_ms: waiting.since.0 };
-    proto::Trimming { erased: Some(encode_oldest(trimming.erased)), waiting: trimming.waiting.iter().map(waiting).collect() }
+    proto::Trimming {
+        erased: Some(encode_oldest(trimming.erased)),
+        waiting: trimming.waiting.iter().map(waiting).collect(),
+        messages_max: trimming.messages_max,
+    }
 }
 
 pub(crate) fn decode_trimming(trimming: proto::Trimming) -> Arc<Trimming> {
     let waiting = |waiting: proto::Waiting| Waiting { hidden: decode_oldest(waiting.hidden), since: ClockTime(waiting.since_ms) };
-    Arc::new(Trimming { erased: decode_oldest(trimming.erased), waiting: trimming.waiting.into_iter().map(waiting).collect() })
+    Arc::new(Trimming {
+        erased: decode_oldest(trimming.erased),
+        waiting: trimming.waiting.into_iter().map(waiting).collect(),
+        messages_max: trimming.messages_max,
+    })
 }
 
 fn encode_oldest(Oldest { archive, history }: Oldest) -> proto::Oldest {

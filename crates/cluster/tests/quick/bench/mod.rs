@@ -125,7 +125,8 @@ impl Bench {
     /// Sends any request, from a session on another edge.
     pub fn put_by(&mut self, edge: Incarnation, session: Session, kind: RequestKind) -> Vec<String> {
         self.number += 1;
-        let request = Request { session, generation: 0, login_version: 0, number: self.number, floor: self.number, kind };
+        let request =
+            Request { session, generation: 0, login_version: 0, stream: None, number: self.number, floor: self.number, kind };
         let mut out = Vec::new();
         self.replica.request(edge, &request, &self.context, &mut out);
         self.sort(out)
@@ -333,7 +334,7 @@ pub fn to_room(stanza: Element) -> RequestKind {
 
 /// A request of a session whose earlier requests are all answered.
 pub fn request(who: &str, number: u64, kind: RequestKind) -> Request {
-    Request { session: session(who), generation: 0, login_version: 0, number, floor: number, kind }
+    Request { session: session(who), generation: 0, login_version: 0, stream: None, number, floor: number, kind }
 }
 
 /// Applies the changes of a checkpoint to a store.

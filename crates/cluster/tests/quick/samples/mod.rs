@@ -57,6 +57,7 @@ pub fn said(historic: bool) -> Said {
         feed_only: !historic,
         unstored_id: !historic,
         is_archive_paused: false,
+        remote: None,
     }
 }
 
@@ -142,6 +143,7 @@ pub fn changes() -> Vec<Change> {
         roles: Vec::new(),
         until: None,
         is_of_team: false,
+        keeps_wish: false,
     };
     let items = vec![
         Item::Role { nick: nick("Bob"), role: Role::Moderator, reason: None, mute: None },
@@ -164,6 +166,7 @@ pub fn changes() -> Vec<Change> {
             roles: vec![(nick("Ann"), Role::None), (nick("Bob"), Role::Participant)],
             until: Some(end()),
             is_of_team: false,
+            keeps_wish: false,
         },
     ];
     let actor = Some(Actor { nick: Some(nick("Ann")), jid: session().jid });
@@ -177,7 +180,16 @@ pub fn changes() -> Vec<Change> {
             ..Configuration::of(Box::new(config))
         })
     };
-    let private = |kind| Private { from: nick("A"), to: nick("B"), kind, id: None, lang: None, content: fragment("psst") };
+    let private = |kind| Private {
+        from: nick("A"),
+        to: nick("B"),
+        kind,
+        id: None,
+        lang: None,
+        content: fragment("psst"),
+        remote: None,
+        is_copied: false,
+    };
     let end = Destruction {
         alternate: Some(bare("s@c")),
         password: Some("p".into()),
@@ -238,6 +250,7 @@ pub fn changes_of_level_3() -> Vec<Change> {
         roles: Vec::new(),
         until: None,
         is_of_team: false,
+        keeps_wish: false,
     };
     vec![
         Change::Announce(Announcement {
@@ -309,6 +322,7 @@ pub fn changes_of_level_6() -> Vec<Change> {
         roles: Vec::new(),
         until: None,
         is_of_team: false,
+        keeps_wish: false,
     };
     let invited = Invited { number: 3, inviter: bare("ann@h"), nick: nick("Ann"), invitee: bare("a@h"), until: Timestamp(9) };
     let invite = |is_noted| {
@@ -343,7 +357,9 @@ pub fn trims() -> Vec<Change> {
         Change::Configure(Configuration { resends_presences: true, ..Configuration::of(config) }),
         Change::Message(Said { is_archive_paused: true, ..said(true) }),
         Change::Trim(Trimming::default().into()),
-        Change::Trim(Trimming { erased: Oldest { archive: 5, history: 6 }, waiting }.into()),
+        Change::Trim(Trimming { erased: Oldest { archive: 5, history: 6 }, waiting, messages_max: 7 }.into()),
+        Change::ImportDates([None, Some(Timestamp(8))].map(|since| MembershipDate { jid: bare("a@h"), since }).into()),
+        Change::Message(Said { remote: Some(RemoteLine { digest: "d".into(), stream: 9 }), ..said(true) }),
     ]
 }
 
@@ -360,6 +376,7 @@ fn changes_of_tokens() -> Vec<Change> {
         roles: vec![(nick("Ann"), Role::Participant)],
         until: None,
         is_of_team: false,
+        keeps_wish: false,
     };
     let join = Join {
         seat: seat(),

@@ -182,6 +182,7 @@ impl Play {
             session: session.clone(),
             generation: 0,
             login_version: 0,
+            stream: None,
             number: *number,
             floor: *number,
             kind: to_room(stanza),

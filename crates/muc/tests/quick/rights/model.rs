@@ -45,6 +45,7 @@ impl Model {
             enter: access(is_inside || may_enter, self.guards_joins && !is_inside),
             speak: access(role >= Role::Participant, self.guards_messages),
             read: access(is_inside || reads_from_outside, false),
+            readable: room.filter(|_| is_inside || reads_from_outside).map_or(0, |room| room.readable(user)),
             role,
             affiliation: room.map_or(Affiliation::None, |room| room.affiliation(user)),
         }
@@ -82,8 +83,8 @@ impl Model {
 
         if let Some(room) = &mut self.room {
             self.tombstone = None;
-            room.run(step);
-            room.follow(&self.group);
+            room.dating_members(|room| room.run(step));
+            room.dating_members(|room| room.follow(&self.group));
         }
         self.room.take_if(|room| room.has_ended());
     }

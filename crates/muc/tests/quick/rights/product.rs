@@ -93,9 +93,16 @@ impl Product {
             enter: access(&user.client().join),
             speak: access(&user.client().say),
             read: access(&user.client().read),
+            readable: self.readable(user),
             role: occupant.map_or(Role::None, |occupant| occupant.role),
             affiliation: self.stage.room.affiliation_of(&user.jid()),
         }
+    }
+
+    fn readable(&self, user: User) -> usize {
+        let Some(Outcome::Archive(query)) = self.decide(user, &user.client().read, None) else { return 0 };
+        let archived = self.stage.kept.iter().filter(|kept| kept.archive == query.archive);
+        archived.filter(|kept| Some(kept.message.time) >= query.retention.since).count()
     }
 
     /// How many messages a reader of the archive gets.
@@ -149,6 +156,7 @@ impl Product {
         let request = RoomRequest {
             session: user.client().session.clone(),
             login_version: 0,
+            stream: None,
             attachment: Attachment(1),
             number: 1,
             floor: 1,
@@ -230,6 +238,7 @@ fn form(option: RoomOption) -> RoomOptions {
         RoomOption::MembersOnly(is_on) => ("membersonly", is_on.to_string()),
         RoomOption::Persistent(is_on) => ("persistentroom", is_on.to_string()),
         RoomOption::KeepArchive(is_on) => ("keeparchive", is_on.to_string()),
+        RoomOption::ArchiveSinceMembership(is_on) => ("archivesincemembership", is_on.to_string()),
         RoomOption::Password(true) => ("roomsecret", "secret".to_owned()),
         RoomOption::Password(false) => ("roomsecret", String::new()),
         RoomOption::Guests(None) => ("guests", "none".to_owned()),

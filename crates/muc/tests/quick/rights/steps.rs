@@ -63,6 +63,7 @@ pub enum RoomOption {
     /// No user knows it.
     Password(bool),
     KeepArchive(bool),
+    ArchiveSinceMembership(bool),
     Guests(Option<Role>),
 }
 
@@ -139,6 +140,7 @@ fn of_room() -> impl Strategy<Value = Step> {
         any::<bool>().prop_map(RoomOption::Persistent),
         prop::bool::weighted(0.3).prop_map(RoomOption::Password),
         prop::bool::weighted(0.8).prop_map(RoomOption::KeepArchive),
+        prop::bool::weighted(0.8).prop_map(RoomOption::ArchiveSinceMembership),
     ];
 
     prop_oneof![

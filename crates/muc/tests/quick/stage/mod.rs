@@ -44,6 +44,8 @@ pub struct Stage {
     pub service: Service,
     pub rooms_full: bool,
     pub guard: Guard,
+    /// The stream of another server on which the next stanzas come.
+    pub stream: Option<u64>,
     /// What the backend answers.
     pub verdict: Verdict,
     /// What the backend was asked.
@@ -77,6 +79,7 @@ impl Stage {
             service,
             rooms_full: false,
             guard: Guard::default(),
+            stream: None,
             verdict: Verdict::Allow(Assignment::default()),
             questions: Vec::new(),
             privilege_uses: Vec::new(),
@@ -156,7 +159,15 @@ impl Stage {
     /// Applies a change that no session asked for.
     pub fn happen(&mut self, change: Change) {
         self.index += 1;
-        self.commit(Entry { index: self.index, time: self.now, origin: None, notes_use: true, archives: true, change });
+        self.commit(Entry {
+            index: self.index,
+            time: self.now,
+            origin: None,
+            notes_use: true,
+            archives: true,
+            dates_members: self.dates(&change),
+            change,
+        });
     }
 
     /// Ends the seats that the service's settings no longer allow, as a home does. Returns what was sent because of that.
@@ -173,6 +184,10 @@ impl Stage {
         let since =
             self.room.detached().find(|detached| detached.session == session).map_or(self.index, |detached| detached.since);
         self.happen(Change::Expire { session, since });
+    }
+
+    fn dates(&self, change: &Change) -> bool {
+        change.may_begin_membership() && self.service.has(conclave_xmpp::Feature::MembershipDates)
     }
 
     /// The session that this name stands for now.
@@ -197,6 +212,7 @@ impl Stage {
         let request = RoomRequest {
             session: self.session(who),
             login_version: 0,
+            stream: self.stream,
             attachment: self.attachment(who),
             number: 1,
             floor: 1,
@@ -234,7 +250,15 @@ impl Stage {
                     iq,
                     presence,
                 });
-                self.commit(Entry { index: self.index, time: self.now, origin, notes_use: true, archives: true, change });
+                self.commit(Entry {
+                    index: self.index,
+                    time: self.now,
+                    origin,
+                    notes_use: true,
+                    archives: true,
+                    dates_members: self.dates(&change),
+                    change,
+                });
             }
             Ok(Outcome::Send(effects) | Outcome::AskModerators { effects, .. }) => self.send(&effects),
             Ok(Outcome::Ask(iq)) => self.send(&[Effect::answer(&iq.asked, iq.stanza)]),

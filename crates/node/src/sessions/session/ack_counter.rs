@@ -44,6 +44,8 @@ pub struct Turn {
     pub numbered: Option<Numbered>,
     /// The beat until which the edge may hold the request; `None` if the edge must send it at once.
     pub beat: Option<u64>,
+    /// See [`conclave_muc::RoomRequest::stream`].
+    pub stream: Option<u64>,
 }
 
 impl AckCounter {

@@ -46,6 +46,8 @@ pub struct Requests {
     /// Points to the guard of the stanza that is being routed. Dropping the guard counts the stanza as handled (XEP-0198). Points
     /// to nothing if the session does not count stanzas.
     pub routed: Weak<Unhandled>,
+    /// The stream of another server on which the stanza that is being routed has come.
+    pub stream: Option<u64>,
     /// Whether the stanza that is being routed may wait for a beat.
     routes_signal: bool,
     signals: Option<HeldSignals>,
@@ -53,7 +55,16 @@ pub struct Requests {
 
 impl Requests {
     pub(super) fn new(hub: Arc<Hub>, handle: Arc<SessionHandle>, shards: BTreeSet<u16>) -> Requests {
-        Requests { hub, handle, shards, entering: Vec::new(), routed: Weak::new(), routes_signal: false, signals: None }
+        Requests {
+            hub,
+            handle,
+            shards,
+            entering: Vec::new(),
+            routed: Weak::new(),
+            stream: None,
+            routes_signal: false,
+            signals: None,
+        }
     }
 
     /// Returns a copy of `self` for the task that ends the session. `self.shards` moves into the copy and is left empty.
@@ -108,7 +119,14 @@ impl Requests {
         // Acquiring cannot fail, because the semaphore is never closed.
         let permit = self.handle.unanswered.clone().acquire_many_owned(weight).await.ok();
         let stanza = self.routed.upgrade();
-        Turn { permit, reply, numbered: stanza.as_ref().and_then(|stanza| stanza.numbered()), stanza, beat: None }
+        Turn {
+            permit,
+            reply,
+            numbered: stanza.as_ref().and_then(|stanza| stanza.numbered()),
+            stanza,
+            beat: None,
+            stream: self.stream,
+        }
     }
 
     /// Sends a stanza to a room or its occupants. The home's answer, if any, arrives in the session's queue. A join is refused if

@@ -222,6 +222,10 @@ impl conclave_cluster::Sessions for ShardSessions {
         session.profile().blocklist.blocks(&session.session.jid.to_bare(), sender)
     }
 
+    fn has_carbons(&self, session: &Arc<SessionHandle>) -> bool {
+        session.profile().has_carbons
+    }
+
     fn mark(&self, session: &Arc<SessionHandle>, index: u64) {
         // An ended session may have missed frames.
         if !session.is_ended() {

@@ -86,6 +86,7 @@ async fn reply(archives: &Archives, selection: Selection) -> Result<String, Stan
         history: Vec::new(),
         retention: Retention::default(),
         trimmed: 0,
+        unread_since: None,
         asked: ArchiveRequest::Messages(Box::new(Selection { max: 10, ..selection })),
     };
     let stanzas = archives.answer(7, query, &Requester::local(room())).await?;

@@ -28,10 +28,11 @@ use crate::http::api::schema::{Address, Affiliations, FormOptions, ReasonText, R
 use combined::{DestroyIdle, ListRooms, ShowRoom};
 
 /// The options whose change can destroy a room or its messages, or open it. Their change is never routine.
-const GRAVE_OPTIONS: [&str; 8] = [
+const GRAVE_OPTIONS: [&str; 9] = [
     "persistentroom",
     "archivedays",
     "archivemessages",
+    "archivesincemembership",
     "membersonly",
     "passwordprotectedroom",
     "roomsecret",

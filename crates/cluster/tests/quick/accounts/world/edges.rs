@@ -64,7 +64,7 @@ impl World {
     pub(super) fn request(&mut self, (shard, node): (usize, u32), session: Session, generation: u64, kind: RequestKind) -> u64 {
         self.last_number += 1;
         let number = self.last_number;
-        let request = Request { session, generation, login_version: 0, number, floor: number, kind };
+        let request = Request { session, generation, login_version: 0, stream: None, number, floor: number, kind };
         self.at_edge(shard, node, |edge, clients, out| {
             edge.report_before(&request, clients, out);
             edge.ask(request, 0, out);

@@ -16,6 +16,9 @@ pub(super) struct Room {
     own_affiliations: BTreeMap<User, Affiliation>,
     domain_affiliation: Option<Affiliation>,
     members_by_group: BTreeSet<User>,
+    /// How many messages the room had when the membership of a listed user began.
+    missed: BTreeMap<User, usize>,
+    missed_by_domain: usize,
     seats: BTreeMap<User, Seat>,
     /// Each muted user, and whether the end of the mute owes it voice.
     mutes: BTreeMap<User, bool>,
@@ -28,6 +31,7 @@ struct Options {
     persistent: bool,
     password: bool,
     keep_archive: bool,
+    archive_since_membership: bool,
     guests: Option<Role>,
 }
 
@@ -92,6 +96,32 @@ impl Room {
 
     pub fn shows_archive_to(&self, user: User) -> bool {
         self.admits(user) || self.affiliation(user) == Affiliation::Owner
+    }
+
+    pub fn readable(&self, user: User) -> usize {
+        if !self.options.archive_since_membership || self.is_admin(user) {
+            return self.messages;
+        }
+        self.missed_by(user).map_or(0, |missed| self.messages - missed)
+    }
+
+    /// `None` unless the user is a member, or more.
+    fn missed_by(&self, user: User) -> Option<usize> {
+        let missed = self.missed.get(&user).copied().unwrap_or(self.missed_by_domain);
+        (self.affiliation(user) >= Affiliation::Member).then_some(missed)
+    }
+
+    /// Makes a change, and notes the memberships that it begins.
+    pub fn dating_members(&mut self, change: impl FnOnce(&mut Room)) {
+        let before = USERS.map(|user| self.missed_by(user));
+        let had_domain = self.domain_affiliation == Some(Affiliation::Member);
+        change(self);
+
+        if !had_domain {
+            self.missed_by_domain = self.messages;
+        }
+        let listed = USERS.into_iter().zip(before).filter(|(user, _)| self.listed_affiliation(*user).is_some());
+        self.missed = listed.map(|(user, before)| (user, before.unwrap_or(self.messages))).collect();
     }
 
     fn is_admin(&self, user: User) -> bool {
@@ -185,6 +215,7 @@ impl Room {
             RoomOption::Persistent(persistent) => Options { persistent, ..old },
             RoomOption::Password(password) => Options { password, ..old },
             RoomOption::KeepArchive(keep_archive) => Options { keep_archive, ..old },
+            RoomOption::ArchiveSinceMembership(is_on) => Options { archive_since_membership: is_on, ..old },
             RoomOption::Guests(guests) => Options { guests, ..old },
         };
         if self.is_attached && !new.suit_a_group() {

@@ -56,6 +56,7 @@ const TOPICS = {
   Archive: [
     { name: "enablearchiving", type: "flag", label: "Messages are archived" },
     { name: "keeparchive", type: "flag", label: "The archive outlasts the room by a month" },
+    { name: "archivesincemembership", type: "flag", label: "Members read nothing from before their membership" },
     { name: "archivedays", type: "number", label: "Days kept (0 for the service's limit)" },
     { name: "archivemessages", type: "number", label: "Messages kept (0 for all)" },
     { name: "historylength", type: "number", label: "History, at most" },
