@@ -52,6 +52,11 @@ impl Limit {
         self.max
     }
 
+    /// Whether this limit is the reason of `error`.
+    pub fn has_caused(self, error: &StanzaError) -> bool {
+        error.text.as_deref() == Some(&TooLong(self).to_string())
+    }
+
     /// Checks an unescaped string.
     pub fn check(self, text: &str) -> Result<(), TooLong> {
         self.check_len(match self.unit {

@@ -35,7 +35,7 @@ use crate::stream_error::{StreamCondition, StreamError};
 use buffer::Buffer;
 use characters::blanks_len;
 pub use characters::{is_blank, is_char};
-pub use document::{Document, DocumentError};
+pub use document::{Budget, CUT_SHORT, Document, DocumentError};
 use fault::Fault;
 use namespaces::Namespaces;
 use open_elements::OpenElements;

@@ -20,8 +20,8 @@ pub(super) const FEATURE: AccountFeature = AccountFeature {
 };
 
 /// Clearing the list must fit into one log entry.
-const ENTRIES: Limit = Limit::items("a blocklist", 1000, "addresses");
-const BLOCKLIST: Limit = Limit::xml_bytes("a blocklist", 128 * 1024);
+pub(super) const ENTRIES: Limit = Limit::items("a blocklist", 1000, "addresses");
+pub(super) const BLOCKLIST: Limit = Limit::xml_bytes("a blocklist", 128 * 1024);
 
 /// §3.3: refuses a stanza to a blocked address. A chat state is dropped in silence, because clients would show an error for each.
 pub fn refuse(stanza: &Stanza) -> Result<(), StanzaError> {

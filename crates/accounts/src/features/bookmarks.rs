@@ -19,8 +19,8 @@ const OTHERS_ID: &str = "storage storage:bookmarks";
 /// The view needs every bookmark in memory.
 const BOOKMARK: Limit = Limit::xml_bytes("a bookmark", INLINE_BYTES_MAX);
 /// An old client reads and writes all bookmarks in one stanza.
-const BOOKMARKS: Limit = Limit::xml_bytes("the bookmarks of an account", 200 * 1024);
-const COUNT: Limit = Limit::items("an account", 1000, "bookmarks");
+pub(super) const BOOKMARKS: Limit = Limit::xml_bytes("the bookmarks of an account", 200 * 1024);
+pub(super) const COUNT: Limit = Limit::items("an account", 1000, "bookmarks");
 
 pub(super) fn check_one(item: &Item) -> Result<(), StanzaError> {
     let Payload::Value { bytes } = item.payload else { return Ok(()) };

@@ -4,10 +4,15 @@
 //! the result, and sends no stanza.
 
 pub mod archive;
+pub mod budget;
+mod ejabberd_ban;
+mod lists;
 pub mod login;
 pub mod messages;
 pub mod offline;
+mod pep_index;
 mod plan;
+mod shelf;
 mod storage;
 mod unread;
 mod vcard;

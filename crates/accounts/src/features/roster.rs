@@ -19,9 +19,9 @@ pub(super) const FEATURE: AccountFeature = AccountFeature {
 };
 
 /// Each login sends a presence and a probe to every contact.
-const CONTACTS: Limit = Limit::items("a roster", 2000, "contacts");
+pub(super) const CONTACTS: Limit = Limit::items("a roster", 2000, "contacts");
 /// A client gets its roster in one stanza.
-const ROSTER: Limit = Limit::xml_bytes("a roster", 512 * 1024);
+pub(super) const ROSTER: Limit = Limit::xml_bytes("a roster", 512 * 1024);
 /// Far more than clients show in a list of contacts.
 const NAME: Limit = Limit::chars("the name of a contact or group", 256);
 const GROUPS: Limit = Limit::items("a contact", 32, "groups");

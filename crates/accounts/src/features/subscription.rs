@@ -225,7 +225,7 @@ pub(super) fn check_request(decision: &Decision, data: &AccountData) -> Result<(
     decision.check_disk()
 }
 
-fn too_many_requests() -> StanzaError {
+pub(super) fn too_many_requests() -> StanzaError {
     StanzaError::wait("the contact has too many unanswered subscription requests; try again later")
 }
 

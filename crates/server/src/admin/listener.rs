@@ -15,6 +15,7 @@ use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufR
 use tokio::net::{UnixListener, UnixSocket, UnixStream};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
 use tracing::{debug, info, warn};
 
 use super::backup::Uploads;
@@ -112,6 +113,7 @@ where
 struct Caller<'a> {
     node: &'a Node,
     login_user: Option<String>,
+    hang_up: CancellationToken,
 }
 
 impl Target for Caller<'_> {
@@ -122,11 +124,15 @@ impl Target for Caller<'_> {
     fn login_user(&self) -> Option<&str> {
         self.login_user.as_deref()
     }
+
+    fn hang_up(&self) -> CancellationToken {
+        self.hang_up.clone()
+    }
 }
 
 async fn converse(stream: UnixStream, node: &Node) -> io::Result<()> {
     let mut stream = BufReader::new(stream);
-    let mut caller = Caller { node, login_user: None };
+    let mut caller = Caller { node, login_user: None, hang_up: CancellationToken::new() };
     loop {
         let asked = match timeout(SILENCE_MAX, read_line(&mut stream)).await? {
             Ok(Some(asked)) => asked,
@@ -150,11 +156,23 @@ async fn converse(stream: UnixStream, node: &Node) -> io::Result<()> {
                 None => ask.answer(node).await,
             },
             // The request runs without a timeout, because cancelling it could leave a change half done.
-            Ok(ask) => ask.answer(&caller).await,
+            Ok(ask) => tokio::select! {
+                answer = ask.answer(&caller) => answer,
+                never = watch_for_hang_up(&mut stream, &caller.hang_up) => match never {},
+            },
             Err(cause) => malformed(&cause),
         };
         say(&mut stream, answer).await?;
     }
+}
+
+/// Consumes nothing, so a request that follows early stays in the buffer.
+async fn watch_for_hang_up(stream: &mut BufReader<UnixStream>, hang_up: &CancellationToken) -> Infallible {
+    let is_open = stream.fill_buf().await.is_ok_and(|bytes| !bytes.is_empty());
+    if !is_open {
+        hang_up.cancel();
+    }
+    std::future::pending().await
 }
 
 pub(super) async fn answer<O: Operation + SocketRequest>(operation: O, target: &dyn Target) -> Line {
@@ -195,4 +213,35 @@ pub(super) async fn say(stream: &mut BufReader<UnixStream>, answer: Line) -> io:
 
 pub(super) fn malformed(cause: &dyn std::fmt::Display) -> Line {
     Refusal::Refused { reason: Reason::Malformed, text: format!("invalid request: {cause}") }.encode()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Whether the watcher reports a hang-up once it has seen what `peer` has done.
+    async fn is_hang_up(peer: impl AsyncFnOnce(UnixStream) -> Option<UnixStream>) -> bool {
+        let (ours, theirs) = UnixStream::pair().unwrap();
+        let _kept = peer(theirs).await;
+        ours.readable().await.unwrap();
+
+        let hang_up = CancellationToken::new();
+        let mut stream = BufReader::new(ours);
+        tokio::select! {
+            biased;
+            never = watch_for_hang_up(&mut stream, &hang_up) => match never {},
+            () = std::future::ready(()) => hang_up.is_cancelled(),
+        }
+    }
+
+    #[tokio::test]
+    async fn a_closed_connection_is_a_hang_up_but_an_early_request_is_not() {
+        assert!(is_hang_up(async |_| None).await);
+
+        let asks_early = async |mut peer: UnixStream| {
+            peer.write_all(b"{}").await.unwrap();
+            Some(peer)
+        };
+        assert!(!is_hang_up(asks_early).await);
+    }
 }

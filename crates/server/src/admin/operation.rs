@@ -2,6 +2,7 @@
 
 use conclave_cluster::meta::Actor;
 use conclave_node::Node;
+use tokio_util::sync::CancellationToken;
 
 use super::changes::ApiCall;
 use super::cluster::Membership;
@@ -79,6 +80,11 @@ pub(crate) trait Target: Sync {
     /// The login user that a command has named. Nobody has verified it.
     fn login_user(&self) -> Option<&str> {
         None
+    }
+
+    /// Is cancelled when the command has closed its connection. Work that changes nothing can end then.
+    fn hang_up(&self) -> CancellationToken {
+        CancellationToken::new()
     }
 
     /// Only a test double has none.

@@ -18,7 +18,8 @@ const ELEMENT_BYTES_MAX: u64 = 16 * 1024 * 1024;
 /// The maximum nesting depth. It bounds the recursion over an element.
 const DEPTH_MAX: usize = 256;
 
-const CUT_SHORT: &str = "the file is cut short; copy or export it again";
+/// The end of the error for a document without its last bytes.
+pub const CUT_SHORT: &str = "the file is cut short; copy or export it again";
 const NOT_UTF_8: &str = "the file is not in UTF-8; convert it, for example with iconv, and correct its XML declaration";
 
 /// A cursor in a document. After [`Document::enter`] it is inside the returned element: the caller enters its children, or calls
@@ -38,6 +39,40 @@ pub struct DocumentError {
     line: u64,
     byte: u64,
     what: String,
+}
+
+/// How much may be built of a document. Its size says little about that: `<a/>` takes a hundred bytes in memory, and each element
+/// has a copy of its namespace.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Budget {
+    /// The elements and attributes that are left.
+    nodes: usize,
+    /// The bytes of their namespaces that are left.
+    namespace_bytes: usize,
+    is_exceeded: bool,
+}
+
+impl Budget {
+    /// A budget of `nodes` elements and attributes, whose namespaces have `namespace_bytes` together.
+    pub const fn new(nodes: usize, namespace_bytes: usize) -> Budget {
+        Budget { nodes, namespace_bytes, is_exceeded: false }
+    }
+
+    /// Counts an element and its attributes, but not its children.
+    pub fn charge(&mut self, element: &Element) {
+        let of_attributes = element.attributes().iter().filter_map(|attribute| attribute.namespace.as_deref());
+        let namespace_bytes = element.namespace().len() + of_attributes.map(str::len).sum::<usize>();
+        let nodes = 1 + element.attributes().len();
+
+        self.is_exceeded |= nodes > self.nodes || namespace_bytes > self.namespace_bytes;
+        self.nodes = self.nodes.saturating_sub(nodes);
+        self.namespace_bytes = self.namespace_bytes.saturating_sub(namespace_bytes);
+    }
+
+    /// Whether more was charged than the budget had.
+    pub fn is_exceeded(self) -> bool {
+        self.is_exceeded
+    }
 }
 
 enum Piece {
@@ -70,15 +105,24 @@ impl<R: BufRead> Document<R> {
     }
 
     /// Adds the content to the element that was just entered, and leaves it.
-    pub fn complete(&mut self, mut element: Element) -> Result<Element, DocumentError> {
-        loop {
+    pub fn complete(&mut self, element: Element) -> Result<Element, DocumentError> {
+        self.complete_within(element, &mut Budget::new(usize::MAX, usize::MAX))
+    }
+
+    /// Like [`Document::complete`], but skips the rest of the element once `budget` is exceeded. The caller must check that.
+    pub fn complete_within(&mut self, mut element: Element, budget: &mut Budget) -> Result<Element, DocumentError> {
+        budget.charge(&element);
+        while !budget.is_exceeded() {
             match self.next()? {
-                Piece::Start(child) => element.push(self.complete(child)?),
+                Piece::Start(child) => element.push(self.complete_within(child, budget)?),
                 Piece::Text(text) => element.push_text(&text),
                 Piece::End => return Ok(element),
                 Piece::Nothing => {}
             }
         }
+
+        self.skip()?;
+        Ok(element)
     }
 
     /// Leaves the current element. Returns how many children that skipped.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use conclave_xmpp::sasl::Decoy;
 use conclave_xmpp::{BareJid, Credentials, Element, Timestamp, ns};
 
+use super::ejabberd_ban;
 use crate::{Account, FullName, Source};
 
 /// The namespace of `<login/>`.
@@ -63,13 +64,23 @@ pub fn full_name(user: &Element) -> Result<Option<FullName>, String> {
     user.child("login", NAMESPACE).and_then(|login| login.attribute("full-name")).map(FullName::parse).transpose()
 }
 
+/// Whether [`write()`] has made the `<login/>`. One for another server's account has no source, a `chosen` one, or no subject.
+pub(super) fn is_from_conclave(user: &Element) -> bool {
+    let attribute = |name| user.child("login", NAMESPACE)?.attribute(name);
+    match attribute("source") {
+        None => false,
+        Some("password") => attribute("chosen").is_none(),
+        Some(_) => attribute("subject").is_some(),
+    }
+}
+
 /// What `present` becomes by the import of `user`. No import ends a suspension, or gives a password to an outside account.
 /// `fresh` must have a random secret. If the file has no usable password, that of `present` stays, and the loss is returned too.
 /// The attribute `chosen` says that the admin has declared the file's account to be one with a password.
 pub fn read(jid: &BareJid, user: &Element, present: Option<&Account>, fresh: Decoy) -> Result<(Account, Option<String>), String> {
     let attribute = |name| user.child("login", NAMESPACE)?.attribute(name);
     let mut account = present.cloned().unwrap_or_else(|| Account::new(fresh.credentials(jid), 0, Source::Password));
-    account.is_suspended |= matches!(attribute("suspended"), Some("true" | "1"));
+    account.is_suspended |= matches!(attribute("suspended"), Some("true" | "1")) || ejabberd_ban::is_banned(user);
     let source = match (attribute("source"), attribute("subject").unwrap_or_default()) {
         (_, subject) if subject.len() > SUBJECT_BYTES_MAX => {
             return Err(format!("the subject exceeds {SUBJECT_BYTES_MAX} bytes"));

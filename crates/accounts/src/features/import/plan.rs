@@ -6,6 +6,8 @@ use std::sync::Arc;
 use conclave_xmpp::access::Sanctions;
 use conclave_xmpp::{BareJid, Element, Fragment, Head, Iq, IqKind, Jid, PresenceKind, Stanza, StanzaError, Timestamp, ns};
 
+use super::pep_index::PepIndex;
+use super::shelf::Shelf;
 use super::{login, unread};
 use crate::features::export::{ExportPage, PRIVACY};
 use crate::features::roster::Contact;
@@ -33,6 +35,9 @@ const KNOWN: [(&str, &str); 12] = [
 pub struct AccountPlan {
     pub(super) account: BareJid,
     pub(super) decision: Decision,
+    pub(super) shelf: Shelf,
+    /// Once it is true, the plan skips the rest of the file.
+    pub(super) is_cancelled: Box<dyn Fn() -> bool + Send + Sync>,
     /// The user's data that the file has and the account will lack, such as contacts, blocks, bookmarks and keys.
     pub losses: BTreeSet<String>,
     /// What else the account will lack, such as options without an equivalent.
@@ -80,48 +85,85 @@ pub(super) fn inside<'a>(user: &'a Element, name: &'a str, namespace: &'a str) -
     user.children().filter(move |child| child.is(name, namespace)).flat_map(Element::children)
 }
 
+/// Why a rule has refused a part.
+pub(super) fn reason(error: &StanzaError) -> &str {
+    error.text.as_deref().unwrap_or(error.condition.as_str())
+}
+
 impl AccountPlan {
     /// Whether an import reads this child of `<user/>`.
     pub fn reads(child: &Element) -> bool {
         KNOWN.contains(&(child.name(), child.namespace()))
     }
 
-    /// Reads a `<user/>`. A part that a rule refuses becomes a loss, and costs no other part.
+    /// Reads a `<user/>`. A part that a rule refuses becomes a loss. If the account has no room for it, so does the rest of its list.
     pub fn of(account: BareJid, user: &Element, now: Timestamp, feature_level: u32) -> AccountPlan {
+        let mut plan = AccountPlan::empty(account, now, feature_level);
+        plan.add_all(user);
+        plan
+    }
+
+    /// Like [`AccountPlan::of`], but asks `is_cancelled` before each part. That must stay true once it is.
+    pub fn unless_cancelled(
+        account: BareJid,
+        user: &Element,
+        now: Timestamp,
+        feature_level: u32,
+        is_cancelled: impl Fn() -> bool + Send + Sync + 'static,
+    ) -> Option<AccountPlan> {
+        let mut plan = AccountPlan { is_cancelled: Box::new(is_cancelled), ..AccountPlan::empty(account, now, feature_level) };
+        plan.add_all(user);
+        (!(plan.is_cancelled)()).then_some(plan)
+    }
+
+    fn empty(account: BareJid, now: Timestamp, feature_level: u32) -> AccountPlan {
         let (serial, directory) = (Serial::default(), Arc::new(NoAccounts::default()));
         let at = Circumstances { now, clock: 0, serial, index: 0, node: 0, disk_full: false, feature_level, directory };
-        let decision = Decision::new(Default::default(), at);
-        let mut plan = AccountPlan { account, decision, losses: BTreeSet::new(), omissions: BTreeSet::new() };
+        AccountPlan {
+            account,
+            decision: Decision::new(Default::default(), at),
+            shelf: Shelf::default(),
+            is_cancelled: Box::new(|| false),
+            losses: BTreeSet::new(),
+            omissions: BTreeSet::new(),
+        }
+    }
 
-        for item in inside(user, "query", ns::ROSTER) {
-            plan.take(&format!("the contact {}", item.attribute("jid").unwrap_or_default()), |plan| plan.add_contact(item));
-        }
-        for child in user.children() {
-            match (child.name(), child.namespace()) {
-                ("presence", _) => {
-                    let what = format!("the subscription request of {}", child.attribute("from").unwrap_or_default());
-                    plan.take(&what, |plan| plan.add_request(child));
-                }
-                ("query", PRIVACY) => plan.add_blocks(child),
-                ("prefs", ns::MAM) => plan.take_option("the archive preferences", |plan| plan.set(child.clone())),
-                _ => {}
-            }
-        }
-        plan.add_storage(user);
-        plan.omissions.extend(unread::omissions(user));
-        plan
+    fn add_all(&mut self, user: &Element) {
+        self.take_each(
+            inside(user, "query", ns::ROSTER),
+            |item| format!("the contact {}", item.attribute("jid").unwrap_or_default()),
+            AccountPlan::add_contact,
+        );
+        self.take_each(
+            user.children().filter(|child| child.name() == "presence"),
+            |request| format!("the subscription request of {}", request.attribute("from").unwrap_or_default()),
+            AccountPlan::add_request,
+        );
+        self.add_blocks(user);
+
+        let failures = self.attempt_each(
+            user.children().filter(|child| child.is("prefs", ns::MAM)),
+            |_| "the archive preferences".to_owned(),
+            |plan, preferences| plan.set(preferences.clone()),
+        );
+        self.omissions.extend(failures);
+
+        let index = PepIndex::of(user);
+        self.add_storage(user, &index);
+        self.omissions.extend(unread::omissions(user, &index));
     }
 
     /// The first two pages of the account's export. An account with these pages equals its file.
     pub fn pages(&self) -> [ExportPage; 2] {
-        let (data, values) = (self.data(), self.values());
+        let (data, values) = (self.whole_data(), self.values());
         let find = |serial| values.get(&serial).cloned();
         [ExportPage::contacts(&self.account, &data), ExportPage::storage(&data, &Payloads::new(&find))]
     }
 
     /// The steps that build the data from nothing.
     pub fn steps(&self) -> Vec<AccountStep> {
-        let changes = AccountData::default().changes_to(&self.data()).into_iter();
+        let changes = AccountData::default().changes_to(&self.whole_data()).into_iter();
         let values = self.values().into_iter().map(|(serial, xml)| AccountStep::Value(serial, xml));
         values.chain(changes.map(|change| AccountStep::Data(self.account.clone(), change))).collect()
     }
@@ -132,29 +174,18 @@ impl AccountPlan {
         self.decision.steps.iter().filter_map(value).collect()
     }
 
+    /// The account as the rules see it, without the items of the shelf.
     pub(super) fn data(&self) -> AccountData {
         self.decision.data(&self.account)
     }
 
-    /// Runs `rule`. If it fails, undoes it and notes the loss of `what`.
-    pub(super) fn take(&mut self, what: &str, rule: impl FnOnce(&mut AccountPlan) -> Result<(), StanzaError>) {
-        let failure = self.attempt(what, rule);
-        self.losses.extend(failure);
-    }
-
-    /// Like [`AccountPlan::take`], for what is not the user's data.
-    pub(super) fn take_option(&mut self, what: &str, rule: impl FnOnce(&mut AccountPlan) -> Result<(), StanzaError>) {
-        let failure = self.attempt(what, rule);
-        self.omissions.extend(failure);
-    }
-
-    fn attempt(&mut self, what: &str, rule: impl FnOnce(&mut AccountPlan) -> Result<(), StanzaError>) -> Option<String> {
+    /// Runs `rule`, and undoes it if it fails.
+    pub(super) fn attempt(&mut self, rule: impl FnOnce(&mut AccountPlan) -> Result<(), StanzaError>) -> Result<(), StanzaError> {
         let (state, steps) = (self.decision.state.clone(), self.decision.steps.len());
-        let error = rule(self).err()?;
-
-        self.decision.state = state;
-        self.decision.steps.truncate(steps);
-        Some(format!("{what}: {}", error.text.as_deref().unwrap_or(error.condition.as_str())))
+        rule(self).and_then(|()| self.check_storage()).inspect_err(|_| {
+            self.decision.state = state;
+            self.decision.steps.truncate(steps);
+        })
     }
 
     /// Decides an IQ set of the account itself.
@@ -215,18 +246,32 @@ impl AccountPlan {
     }
 
     /// XEP-0191 §5: the blocklist is the rules of the default privacy list that deny everything to a JID.
-    fn add_blocks(&mut self, query: &Element) {
-        let default = query.child("default", PRIVACY).and_then(|default| default.attribute("name"));
-        for (list, rule) in query.children().flat_map(|list| list.children().map(move |rule| (list, rule))) {
-            let is_block = list.attribute("name") == default && rule.children().next().is_none();
-            match ["type", "action", "value"].map(|name| rule.attribute(name)) {
-                [Some("jid"), Some("deny"), Some(jid)] if is_block => {
-                    let block =
-                        Element::new("block", ns::BLOCKING).with_child(Element::new("item", ns::BLOCKING).with("jid", jid));
-                    self.take(&format!("the block of {jid}"), |plan| plan.set(block));
-                }
-                _ => drop(self.omissions.insert("privacy rules other than blocks".to_owned())),
+    fn add_blocks(&mut self, user: &Element) {
+        let mut blocked = Vec::new();
+        for query in user.children().filter(|child| child.is("query", PRIVACY)) {
+            let default = query.child("default", PRIVACY).and_then(|default| default.attribute("name"));
+            for list in query.children() {
+                let is_default = list.attribute("name") == default;
+                blocked.extend(list.children().map(|rule| blocked_by(rule).filter(|_| is_default)));
             }
         }
+
+        if blocked.contains(&None) {
+            self.omissions.insert("privacy rules other than blocks".to_owned());
+        }
+        self.take_each(blocked.into_iter().flatten(), |jid| format!("the block of {jid}"), AccountPlan::add_block);
+    }
+
+    fn add_block(&mut self, jid: &str) -> Result<(), StanzaError> {
+        let item = Element::new("item", ns::BLOCKING).with("jid", jid);
+        self.set(Element::new("block", ns::BLOCKING).with_child(item))
+    }
+}
+
+/// The JID to which a privacy rule denies everything.
+fn blocked_by(rule: &Element) -> Option<&str> {
+    match ["type", "action", "value"].map(|name| rule.attribute(name)) {
+        [Some("jid"), Some("deny"), jid] if rule.children().next().is_none() => jid,
+        _ => None,
     }
 }

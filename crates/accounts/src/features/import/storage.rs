@@ -1,98 +1,126 @@
 //! The PEP nodes and the private XML of an imported account.
 
+use std::collections::BTreeSet;
+
 use conclave_xmpp::{Element, StanzaError, ns, stanza_text};
 
+use super::ejabberd_ban;
+use super::pep_index::{FileNode, PepIndex};
 use super::plan::{AccountPlan, inside};
 use crate::features::pep::{self, Access, NodeConfig};
 use crate::features::{bad_request, bookmarks, jid_of};
 
-fn node_of(element: &Element) -> &str {
-    element.attribute("node").unwrap_or_default()
-}
-
-/// The content of the owner's elements `name` for a node: its form, affiliations or subscriptions.
-pub(super) fn of_node<'a>(user: &'a Element, name: &'a str, node: &'a str) -> impl Iterator<Item = &'a Element> {
-    inside(user, "pubsub", ns::PUBSUB_OWNER)
-        .filter(move |one| one.name() == name && node_of(one) == node)
-        .flat_map(Element::children)
-}
-
-pub(super) fn items<'a>(user: &'a Element, node: &'a str) -> impl Iterator<Item = &'a Element> {
-    inside(user, "pubsub", ns::PUBSUB).filter(move |items| node_of(items) == node).flat_map(Element::children)
-}
+/// The nodes whose items the rules for bookmarks and photos read, so they cannot go to the shelf.
+const READ_BY_RULES: [&str; 3] = [ns::BOOKMARKS, ns::AVATAR_DATA, ns::AVATAR_METADATA];
 
 fn pubsub(operation: Element) -> Element {
     Element::new("pubsub", ns::PUBSUB).with_child(operation)
 }
 
+fn private_query(element: Element) -> Element {
+    Element::new("query", ns::PRIVATE).with_child(element)
+}
+
+/// A random id would differ in the next run.
+fn id_of(item: &Element, position: usize) -> String {
+    item.attribute("id").filter(|id| !id.is_empty()).map_or_else(|| format!("imported-{position}"), str::to_owned)
+}
+
 impl AccountPlan {
-    pub(super) fn add_storage(&mut self, user: &Element) {
-        let photos = self.add_vcard(user);
-        for node in inside(user, "pubsub", ns::PUBSUB_OWNER).chain(inside(user, "pubsub", ns::PUBSUB)).map(node_of) {
-            if node != ns::BOOKMARKS_OLD && self.data().nodes.get(node).is_none() {
-                self.take(&format!("the PEP node {node}"), |plan| plan.add_node(user, node));
-            }
-        }
-        for photo in &photos {
-            self.take_option("the photo of the vCard", |plan| plan.add_photo(photo));
-        }
-        for element in inside(user, "query", ns::PRIVATE).chain(items(user, ns::BOOKMARKS_OLD).flat_map(Element::children)) {
-            let element = if element.is("storage", ns::BOOKMARKS_OLD) { self.merged(user, element) } else { element.clone() };
-            let what = format!("the private XML of {}", element.namespace());
-            self.take(&what, |plan| plan.set(Element::new("query", ns::PRIVATE).with_child(element)));
-        }
+    pub(super) fn add_storage(&mut self, user: &Element, index: &PepIndex) {
+        let photos = self.add_vcard(user, index);
+
+        let nodes = index.nodes().iter().filter(|node| node.name != ns::BOOKMARKS_OLD);
+        self.take_each(nodes, |node| format!("the PEP node {}", node.name), AccountPlan::add_node);
+
+        let failures = self.attempt_each(&photos, |_| "the photo of the vCard".to_owned(), AccountPlan::add_photo);
+        self.omissions.extend(failures);
+
+        // Too many bookmarks must not end the list of the other private XML.
+        let private = inside(user, "query", ns::PRIVATE).chain(index.old_bookmarks());
+        let private = private.filter(|element| !ejabberd_ban::is_record(element));
+        let (lists, others): (Vec<_>, Vec<_>) = private.partition(|element| element.is("storage", ns::BOOKMARKS_OLD));
+
+        let what = |element: &Element| format!("the private XML of {}", element.namespace());
+        self.take_each(lists, what, |plan, list| {
+            let list = plan.merged(list, index);
+            plan.set(private_query(list))
+        });
+        self.take_each(others, what, |plan, element| plan.set_and_shelve(private_query(element.clone())));
     }
 
-    fn add_node(&mut self, user: &Element, node: &str) -> Result<(), StanzaError> {
-        pep::check_node_name(node)?;
-        let level = self.decision.at.feature_level;
-        let (mut config, refused) =
-            NodeConfig::imported(node, of_node(user, "configure", node).next(), items(user, node).count(), level);
-        self.omissions.extend(refused.iter().map(|option| format!("the value of {option} in the PEP node {node}")));
-        let is_owner = |one: &Element| jid_of(&self.decision, one).is_ok_and(|jid| jid.to_bare().is_same(&self.account));
-        for other in of_node(user, "affiliations", node).filter(|one| !is_owner(one)) {
-            if other.attribute("affiliation") == Some("outcast") {
-                config.access = Access::Whitelist;
-            }
-            self.omissions.insert(format!("the affiliations of the PEP node {node}; a ban makes the node private"));
-        }
+    fn add_node(&mut self, node: &FileNode) -> Result<(), StanzaError> {
+        pep::check_node_name(node.name)?;
+        let config = self.config_of(node);
 
         // The items of the file stay, even if the node stores no further ones.
-        pep::nodes::store(&mut self.decision, &self.account, node, &NodeConfig { persists: true, ..config.clone() })?;
-        pep::publishing::check_storage(&self.decision, &self.account)?;
-        for (at, item) in items(user, node).enumerate() {
-            // A random id would differ in the next run.
-            let id = item.attribute("id").filter(|id| !id.is_empty()).map_or_else(|| format!("imported-{at}"), str::to_owned);
-            let publish = Element::new("publish", ns::PUBSUB).with("node", node).with_child(item.clone().with("id", &id));
-            self.take(&format!("the item {id} of the PEP node {node}"), |plan| plan.set(pubsub(publish)));
-        }
-        pep::nodes::store(&mut self.decision, &self.account, node, &config)?;
+        pep::nodes::store(&mut self.decision, &self.account, node.name, &NodeConfig { persists: true, ..config.clone() })?;
+        self.check_storage()?;
+        self.add_items(node, config.max_items as usize);
+        pep::nodes::store(&mut self.decision, &self.account, node.name, &config)?;
 
-        if self.data().items.under(node).len() == config.max_items as usize
-            && items(user, node).nth(config.max_items as usize).is_some()
-        {
-            self.losses.insert(format!("all but the last {} items of the PEP node {node}", config.max_items));
-        }
-        for one in of_node(user, "subscriptions", node).filter(|one| one.attribute("subscription") != Some("none")) {
-            self.take_option(&format!("a subscriber of the PEP node {node}"), |plan| {
-                if let Some(state) = one.attribute("subscription").filter(|state| *state != "subscribed") {
-                    return Err(bad_request(format!("the subscription is {state}")));
-                }
-
-                let jid = jid_of(&plan.decision, one)?.to_bare();
-                plan.set_as(&jid, pubsub(Element::new("subscribe", ns::PUBSUB).with("node", node).with("jid", jid.as_str())))
-            });
-        }
+        let failures = self.attempt_each(
+            node.subscriptions.iter().filter(|one| one.attribute("subscription") != Some("none")),
+            |_| format!("a subscriber of the PEP node {}", node.name),
+            |plan, subscription| plan.add_subscriber(node.name, subscription),
+        );
+        self.omissions.extend(failures);
         Ok(())
     }
 
+    fn config_of(&mut self, node: &FileNode) -> NodeConfig {
+        let name = node.name;
+        let (mut config, refused) = NodeConfig::imported(name, node.form, node.items.len(), self.decision.at.feature_level);
+        self.omissions.extend(refused.iter().map(|option| format!("the value of {option} in the PEP node {name}")));
+
+        let is_owner = |one: &Element| jid_of(&self.decision, one).is_ok_and(|jid| jid.to_bare().is_same(&self.account));
+        for other in node.affiliations.iter().filter(|one| !is_owner(one)) {
+            if other.attribute("affiliation") == Some("outcast") {
+                config.access = Access::Whitelist;
+            }
+            self.omissions.insert(format!("the affiliations of the PEP node {name}; a ban makes the node private"));
+        }
+        config
+    }
+
+    fn add_items(&mut self, node: &FileNode, items_max: usize) {
+        let name = node.name;
+
+        // A full node evicts its oldest item, but no bookmark.
+        let evicted = if name == ns::BOOKMARKS { 0 } else { node.items.len().saturating_sub(items_max) };
+        if evicted > 0 {
+            self.losses.insert(format!("all but the last {items_max} items of the PEP node {name}"));
+        }
+
+        self.take_each(
+            node.items.iter().enumerate().skip(evicted),
+            |(position, item)| format!("the item {} of the PEP node {name}", id_of(item, position)),
+            |plan, (position, item)| {
+                let item = Element::clone(item).with("id", &id_of(item, position));
+                let request = pubsub(Element::new("publish", ns::PUBSUB).with("node", name).with_child(item));
+                if READ_BY_RULES.contains(&name) { plan.set(request) } else { plan.set_and_shelve(request) }
+            },
+        );
+    }
+
+    fn add_subscriber(&mut self, node: &str, subscription: &Element) -> Result<(), StanzaError> {
+        if let Some(state) = subscription.attribute("subscription").filter(|state| *state != "subscribed") {
+            return Err(bad_request(format!("the subscription is {state}")));
+        }
+
+        let jid = jid_of(&self.decision, subscription)?.to_bare();
+        self.set_as(&jid, pubsub(Element::new("subscribe", ns::PUBSUB).with("node", node).with("jid", jid.as_str())))
+    }
+
     /// An old list of bookmarks replaces all others, so it must repeat them. Beside bookmarks of XEP-0402, its rooms are outdated.
-    fn merged(&mut self, user: &Element, old: &Element) -> Element {
-        let (data, is_outdated) = (self.data(), items(user, ns::BOOKMARKS).next().is_some());
+    fn merged(&mut self, old: &Element, index: &PepIndex) -> Element {
+        let data = self.data();
+        let is_outdated = !index.items(ns::BOOKMARKS).is_empty();
         let stored = bookmarks::list(&data).and_then(|list| stanza_text::element(list.as_str().as_bytes()).ok());
-        let stored = stored.unwrap_or_else(|| Element::new("storage", ns::BOOKMARKS_OLD));
-        let mut list = stored.clone();
-        for entry in old.children().filter(|entry| !stored.children().any(|known| known == *entry)) {
+        let mut list = stored.unwrap_or_else(|| Element::new("storage", ns::BOOKMARKS_OLD));
+
+        let known: BTreeSet<String> = list.children().map(Element::to_string).collect();
+        for entry in old.children().filter(|entry| !known.contains(&entry.to_string())) {
             let room = entry.attribute("jid").unwrap_or_default();
             if !entry.is("conference", ns::BOOKMARKS_OLD) || (!is_outdated && jid_of(&self.decision, entry).is_ok()) {
                 list.push(entry.clone());

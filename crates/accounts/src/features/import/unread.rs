@@ -2,8 +2,8 @@
 
 use conclave_xmpp::{Credentials, Element, ns};
 
+use super::pep_index::PepIndex;
 use super::plan::inside;
-use super::storage::items;
 
 /// What the rules read of an element.
 struct Schema {
@@ -18,9 +18,9 @@ const BOOKMARK: Schema = Schema { what: "a bookmark", attributes: &["jid", "name
 const PREFERENCES: Schema = Schema { what: "the archive preferences", attributes: &["default"], children: &["always", "never"] };
 const NODES: Schema = Schema { what: "PEP", attributes: &[], children: &["configure", "affiliations", "subscriptions"] };
 
-pub(super) fn omissions(user: &Element) -> Vec<String> {
+pub(super) fn omissions(user: &Element, index: &PepIndex) -> Vec<String> {
     let named = |name: &'static str, namespace: &'static str| user.children().filter(move |child| child.is(name, namespace));
-    let lists = inside(user, "query", ns::PRIVATE).chain(items(user, ns::BOOKMARKS_OLD).flat_map(Element::children));
+    let lists = inside(user, "query", ns::PRIVATE).chain(index.old_bookmarks());
     let bookmarks = lists.flat_map(Element::children).filter(|entry| entry.is("conference", ns::BOOKMARKS_OLD));
 
     let mut omissions = unused_keys(user);

@@ -2,8 +2,8 @@
 
 use conclave_xmpp::{Element, Photo, StanzaError, ns};
 
-use super::plan::AccountPlan;
-use super::storage::{items, of_node};
+use super::pep_index::PepIndex;
+use super::plan::{AccountPlan, reason};
 use super::{login, vcard4};
 use crate::features::pep::{Access, NodeConfig};
 use crate::features::{avatar, bad_request};
@@ -12,16 +12,18 @@ const VCARD4_NODE: &str = "urn:xmpp:vcard4";
 
 impl AccountPlan {
     /// Stores the vCard without its photos, and returns those.
-    pub(super) fn add_vcard(&mut self, user: &Element) -> Vec<Element> {
+    pub(super) fn add_vcard(&mut self, user: &Element, index: &PepIndex) -> Vec<Element> {
         let fields = match user.child("vCard", ns::VCARD).filter(|vcard| vcard.children().next().is_some()) {
             Some(vcard) => vcard.children().cloned().collect(),
-            None => self.fields_of_vcard4(user),
+            None => self.fields_of_vcard4(user, index),
         };
 
         let (photos, text): (Vec<_>, Vec<_>) = fields.into_iter().partition(|field| field.is("PHOTO", ns::VCARD));
         let has_empty_vcard = user.child("vCard", ns::VCARD).is_some_and(|vcard| vcard.children().next().is_none());
-        if has_empty_vcard || !text.is_empty() {
-            self.take("the vCard", |plan| plan.set(Element::new("vCard", ns::VCARD).with_children(text)));
+        if (has_empty_vcard || !text.is_empty())
+            && let Err(error) = self.attempt(|plan| plan.set(Element::new("vCard", ns::VCARD).with_children(text)))
+        {
+            self.losses.insert(format!("the vCard: {}", reason(&error)));
         }
         photos
     }
@@ -43,14 +45,12 @@ impl AccountPlan {
     }
 
     /// Prosody stores only a vCard4. Conclave's own files lack nothing.
-    fn fields_of_vcard4(&mut self, user: &Element) -> Vec<Element> {
-        let item = items(user, VCARD4_NODE).last().filter(|_| user.child("login", login::NAMESPACE).is_none());
-        let Some(vcard) = item.and_then(|item| item.child("vcard", vcard4::NAMESPACE)) else { return Vec::new() };
+    fn fields_of_vcard4(&mut self, user: &Element, index: &PepIndex) -> Vec<Element> {
+        let Some(node) = index.get(VCARD4_NODE).filter(|_| !login::is_from_conclave(user)) else { return Vec::new() };
+        let Some(vcard) = node.items.last().and_then(|item| item.child("vcard", vcard4::NAMESPACE)) else { return Vec::new() };
 
-        let form = of_node(user, "configure", VCARD4_NODE).next();
-        let (config, _) = NodeConfig::imported(VCARD4_NODE, form, 1, self.decision.at.feature_level);
-        let has_ban = of_node(user, "affiliations", VCARD4_NODE).any(|one| one.attribute("affiliation") == Some("outcast"));
-        if config.access != Access::Open || has_ban {
+        let (config, _) = NodeConfig::imported(VCARD4_NODE, node.form, 1, self.decision.at.feature_level);
+        if config.access != Access::Open || node.has_ban() {
             self.omissions.insert("the vCard, which anybody could read here; the private vCard4 stays in PEP".to_owned());
             return Vec::new();
         }

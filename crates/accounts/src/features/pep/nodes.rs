@@ -8,7 +8,7 @@ use crate::query::AccountQuery;
 use crate::{AccountData, AccountIq, AccountStep, DataChange, Decision, QueryOutcome};
 
 /// OMEMO takes one node for each device that an account has ever had.
-const NODES: Limit = Limit::items("an account", 256, "nodes");
+pub(crate) const NODES: Limit = Limit::items("an account", 256, "nodes");
 
 /// The old bookmark node is a view, which always exists and cannot be configured.
 fn existing(data: &AccountData, node: &str) -> Result<NodeConfig, StanzaError> {

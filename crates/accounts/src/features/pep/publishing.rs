@@ -4,7 +4,7 @@ use conclave_xmpp::{BareJid, Condition, Element, Fragment, Limit, StanzaError, n
 
 use super::{Item, NodeConfig, Payload, error, events, no_node, node_of, nodes};
 use crate::features::{avatar, bad_request, bookmarks};
-use crate::{AccountStep, DataChange, Decision};
+use crate::{AccountData, AccountStep, DataChange, Decision};
 
 /// The largest items are avatars. A picture of 150 KiB fits.
 const PAYLOAD: Limit = Limit::xml_bytes("an item", 200 * 1024);
@@ -13,7 +13,7 @@ pub(crate) const INLINE_BYTES_MAX: usize = 4 * 1024;
 /// The longest ids are the JIDs of bookmarked rooms.
 const ITEM_ID: Limit = Limit::xml_bytes("the id of an item", 1024);
 /// Every replica and every backup stores this much for an account at most.
-const STORAGE: Limit = Limit::xml_bytes("the items and the private XML of an account", 2 * 1024 * 1024);
+pub(crate) const STORAGE: Limit = Limit::xml_bytes("the items and the private XML of an account", 2 * 1024 * 1024);
 
 /// The node that an item is published to. If it does not exist yet, it is created with `config`.
 pub(crate) struct Node<'a> {
@@ -164,10 +164,14 @@ pub(crate) fn too_big(long: conclave_xmpp::TooLong) -> StanzaError {
 pub(crate) fn check_storage(decision: &Decision, account: &BareJid) -> Result<(), StanzaError> {
     let data = decision.data(account);
     bookmarks::check_all(&data)?;
+    STORAGE.check_len(stored_bytes(&data)).map_err(too_big)
+}
 
+/// What counts towards [`STORAGE`].
+pub(crate) fn stored_bytes(data: &AccountData) -> usize {
     let items = data.items.entries().iter().map(|((node, id), item)| node.len() + item.bytes(id));
     let configs = data.nodes.entries().iter().map(|(_, config)| config.bytes());
-    STORAGE.check_len(items.chain(configs).sum()).map_err(too_big)
+    items.chain(configs).sum()
 }
 
 /// §7.2.

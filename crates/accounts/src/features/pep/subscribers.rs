@@ -7,8 +7,8 @@ use crate::features::jid_of;
 use crate::{AccountData, AccountIq, DataChange, Decision};
 
 /// Anybody can subscribe to an open node, and each subscriber costs an address in every event.
-const OF_NODE: Limit = Limit::items("a node", 1000, "subscribers");
-const OF_ACCOUNT: Limit = Limit::items("the nodes of an account together", 4000, "subscribers");
+pub(crate) const OF_NODE: Limit = Limit::items("a node", 1000, "subscribers");
+pub(crate) const OF_ACCOUNT: Limit = Limit::items("the nodes of an account together", 4000, "subscribers");
 /// How many JIDs of one user a node keeps. Some clients have a new resource at each login, and never unsubscribe.
 const JIDS_OF_USER_MAX: usize = 16;
 

@@ -11,6 +11,7 @@ mod direct_chats;
 mod file_links;
 mod gathering;
 mod import;
+mod import_limits;
 mod limits;
 mod offline;
 mod outbox;

@@ -1,19 +1,22 @@
 //! The node's part of `conclave import` and `conclave export` for accounts. Every request may be repeated.
 
+use std::time::Duration;
+
 use clap::ValueEnum;
 use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_accounts::features::import::login::Extraction;
-use conclave_accounts::features::import::{AccountPlan, ImportRequest, login};
+use conclave_accounts::features::import::{AccountPlan, ImportRequest, budget, login};
 use conclave_accounts::features::push::PushRequest;
 use conclave_accounts::{Account, AccountRefusal, FullName, Source};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::unsaved::BUSY_TEXT;
 use conclave_node::accounts::AccountError;
 use conclave_node::{Node, ticks};
-use conclave_xmpp::{BareJid, Element, Feature, stanza_text};
+use conclave_xmpp::{BareJid, Element, Feature};
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
 
 use super::accounts::UserExport;
 use super::in_time;
@@ -92,6 +95,9 @@ struct Planned {
     extraction: Option<Extraction>,
 }
 
+/// The timeout for reading one account's file. The fullest account needs about a second, and a command waits for 30.
+const PLAN_TIME_MAX: Duration = Duration::from_secs(20);
+
 const NOT_IN_DIRECTORY: &str = "the directory lacks the name, so the account is suspended. If its person returns, run \
     `conclave user source NAME ldap --subject ID` and `conclave user unsuspend`";
 
@@ -145,7 +151,7 @@ impl Operation for ImportAccount {
         }
 
         let is_named = self.is_named;
-        let Planned { mut account, full_name, plan, extraction } = self.plan(node, jid.clone(), present.clone()).await?;
+        let Planned { mut account, full_name, plan, extraction } = self.plan(context, jid.clone(), present.clone()).await?;
         if let Some(present) = present.as_ref().filter(|present| present.trashed.is_some()) {
             return take_from_trash(context, &jid, present, extraction, dry_run).await;
         }
@@ -226,13 +232,16 @@ impl Operation for ImportAccount {
 
 impl ImportAccount {
     /// Uses a blocking thread, because PBKDF2 and a long roster take milliseconds of CPU time.
-    async fn plan(self, node: &Node, jid: BareJid, present: Option<Account>) -> Result<Planned, AdminError> {
+    async fn plan(self, context: &AdminContext<'_>, jid: BareJid, present: Option<Account>) -> Result<Planned, AdminError> {
+        let node = context.node();
         let fresh = node.accounts.fresh_decoy();
         let feature_level = node.hub.service().feature_level;
-        let planned = spawn_blocking(move || -> Result<_, String> {
-            let user = stanza_text::element(self.user.as_bytes()).map_err(|fault| format!("invalid XML: {}", fault.0))?;
+
+        while_awaited(&context.target.hang_up(), move |stop| {
+            let user = budget::parse_user(&self.user)?;
             let (account, omission) = login::read(&jid, &user, present.as_ref(), fresh)?;
-            let mut plan = AccountPlan::of(jid, &user, ticks::wall_clock(), feature_level);
+            let plan = AccountPlan::unless_cancelled(jid, &user, ticks::wall_clock(), feature_level, move || stop.is_cancelled());
+            let mut plan = plan.ok_or("the command has ended")?;
             plan.omissions.extend(omission);
 
             let full_name = read_full_name(&user, feature_level).unwrap_or_else(|cause| {
@@ -240,9 +249,26 @@ impl ImportAccount {
                 None
             });
             Ok(Planned { account, full_name, plan, extraction: Extraction::of(&user) })
-        });
-        planned.await.map_err(|cause| AdminError::unavailable(cause.to_string()))?.map_err(AdminError::invalid)
+        })
+        .await
     }
+}
+
+/// Runs `work` on a blocking thread. Its token is cancelled when the command hangs up, or after [`PLAN_TIME_MAX`].
+async fn while_awaited<T: Send + 'static>(
+    hang_up: &CancellationToken,
+    work: impl FnOnce(CancellationToken) -> Result<T, String> + Send + 'static,
+) -> Result<T, AdminError> {
+    let stop = hang_up.child_token();
+    let _stops_work = stop.clone().drop_guard();
+
+    let Ok(joined) = timeout(PLAN_TIME_MAX, spawn_blocking(move || work(stop))).await else {
+        return Err(AdminError::invalid(format!(
+            "the node could not read the account within {} s; import again, or delete its longest list from the file",
+            PLAN_TIME_MAX.as_secs()
+        )));
+    };
+    joined.map_err(|cause| AdminError::unavailable(cause.to_string()))?.map_err(AdminError::invalid)
 }
 
 impl Operation for ExportAccount {
@@ -371,4 +397,35 @@ pub(super) async fn with_retries<T, F: Future<Output = Option<T>>>(ask: impl Fn(
         }
     })
     .await
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::runtime::Handle;
+    use tokio::sync::oneshot;
+
+    use super::*;
+
+    /// Runs work that ends only when it is cancelled, and waits for that end. Returns the request's error.
+    async fn cancel_work(hang_up: &CancellationToken, meanwhile: impl Future<Output = ()>) -> String {
+        let (ends, has_ended) = oneshot::channel();
+        let work = move |stop: CancellationToken| {
+            Handle::current().block_on(stop.cancelled());
+            ends.send(()).unwrap();
+            Err::<(), _>("cancelled".to_owned())
+        };
+
+        let (result, ()) = tokio::join!(biased; while_awaited(hang_up, work), meanwhile);
+        has_ended.await.unwrap();
+        result.unwrap_err().text
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_reading_of_an_account_ends_with_its_command_or_its_timeout() {
+        let hang_up = CancellationToken::new();
+        assert!(cancel_work(&hang_up, tokio::time::advance(PLAN_TIME_MAX)).await.contains("within 20 s"));
+        assert!(!hang_up.is_cancelled());
+
+        assert_eq!(cancel_work(&hang_up, async { hang_up.cancel() }).await, "cancelled");
+    }
 }

@@ -4,7 +4,7 @@ use std::io::BufReader;
 
 use proptest::prelude::*;
 
-use crate::parser::Document;
+use crate::parser::{Budget, Document};
 use crate::{Element, stanza_text};
 
 const PLAIN: &str = "<a xmlns='n' xmlns:p='m' k='&lt;é'><p:b p:k='1'>&#x1F331;&amp;庭<![CDATA[<]]></p:b>\n<c/></a>";
@@ -19,6 +19,24 @@ fn a_file_may_have_a_bom_a_declaration_comments_and_crlf() {
     let saved =
         format!("\u{feff}<?xml version='1.0' encoding='utf-8'?>\r\n{}\r\n<!-- end -->", PLAIN.replace('\n', "<!---->\r\n"));
     assert_eq!(read(saved.as_bytes(), 64), Ok(stanza_text::element(PLAIN.as_bytes()).unwrap()));
+}
+
+#[test]
+fn a_budget_ends_the_building_of_an_element_but_not_the_document() {
+    let built = |mut budget: Budget| {
+        let mut document = Document::new(&b"<all><a xmlns='four' k=''><b/><c><d/></c><e/></a><next/></all>"[..]);
+        document.enter().unwrap();
+        let start = document.enter().unwrap().unwrap();
+        let element = document.complete_within(start, &mut budget).unwrap();
+
+        assert_eq!(document.enter().unwrap().unwrap().name(), "next");
+        (element.children().count(), budget.is_exceeded())
+    };
+
+    assert_eq!(built(Budget::new(6, 20)), (3, false));
+    assert_eq!(built(Budget::new(5, 20)), (3, true));
+    assert_eq!(built(Budget::new(3, 20)), (2, true));
+    assert_eq!(built(Budget::new(6, 7)), (1, true));
 }
 
 #[test]
