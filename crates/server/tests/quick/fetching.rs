@@ -74,7 +74,11 @@ fn a_list_is_read_as_servers_print_it_and_editors_save_it() {
         assert_eq!(run(list).success(), "rooms: 1 written\nmessages: 3 new\n");
     }
     assert_fails(run("OK: 0 rooms\n".into()), &["names no room"]);
-    assert_fails(run(b"k\xfcche@conference.localhost".into()), &["UTF-8"]);
+    assert_fails(run(b"k\0\xfc".into()), &["UTF-16"]);
+
+    let unknown = scripted(vec![(ns::DISCO_INFO, error("iq", "item-not-found"))]);
+    let of_ejabberd = b"k\xfcche@conference.localhost\n\\x{5EAD}1@conference.localhost\na\\x{z}@conference.localhost";
+    assert_fails(fetch(tempfile::tempdir().unwrap().path(), unknown, of_ejabberd, &[]), &["  küche@", "  庭1@", "  a\\x{z}@"]);
 }
 
 #[test]
@@ -153,4 +157,21 @@ fn a_room_of_a_server_without_archives_gets_none_unless_its_file_has_messages() 
     assert!(run(no_archive()).contains("keeps the earlier messages"));
     assert!(!files(dir.path()).contains(OFF));
     assert_eq!(ids(dir.path()), "abc");
+}
+
+#[test]
+fn a_database_number_gives_way_to_the_rooms_stanza_id_but_still_serves_for_paging() {
+    let dir = tempfile::tempdir().unwrap();
+    let stamped = |number: &str, by: &str, id: &str| {
+        let message =
+            format!("<message xmlns='jabber:client'><stanza-id xmlns='{}' by='{by}' id='{id}'/></message>", ns::STANZA_ID);
+        messages(number).replace("</forwarded>", &format!("{message}</forwarded>"))
+    };
+    let first = [stamped("1", "other@localhost", "x"), stamped("a", ROOM, "y"), stamped("2", ROOM, "z")].concat();
+
+    fetch(dir.path(), scripted(vec![(ns::MAM, first + &page("", true))]), ROOM, &[]).success();
+    assert_eq!(ids(dir.path()), "1az");
+
+    fetch(dir.path(), scripted(vec![("<after>2<", page("3", true))]), ROOM, &[]).success();
+    assert_eq!(ids(dir.path()), "1az3");
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use conclave_muc::moving::RoomHead;
 use conclave_xmpp::{BareJid, Condition, DataForm, Element, Field, FieldKind, FormKind, Timestamp, ns};
 
-use super::old_server::OldServer;
+use super::old_server::{OldServer, is_address_of};
 use crate::admin::call::CliError;
 use crate::cli::bulk::NodeDisk;
 use crate::cli::moving::Failure;
@@ -16,6 +16,9 @@ use crate::cli::moving::room_file::{RoomReader, RoomWriter};
 
 /// How many messages a query asks for. With file storage or Mnesia, the old server reads the whole archive for each page.
 const PAGE_MESSAGES: usize = 1000;
+
+/// The attribute of a written result with the old server's id for paging, if that is not the stanza id.
+const CURSOR: &str = "cursor";
 
 pub(super) struct ArchiveCopy<'a> {
     room: &'a BareJid,
@@ -107,13 +110,26 @@ impl<'a> ArchiveCopy<'a> {
         if second > self.second {
             (self.second, self.known) = (second, HashSet::new());
         }
-        if let Some(id) = result.attribute("id") {
+        if let Some(id) = result.attribute(CURSOR).or(result.attribute("id")) {
             self.after = Some(id.to_owned());
             if second == self.second && !self.known.insert(id.to_owned()) {
                 return Ok(());
             }
         }
         self.written += 1;
-        self.writer.push(result)
+        self.writer.push(with_stanza_id(self.room, result).as_ref().unwrap_or(result))
     }
+}
+
+/// Openfire's results have the numbers of its database as ids, against XEP-0313. Clients and retractions name a message by the
+/// stanza id inside it, so that becomes the id. `None` if the result needs no change.
+fn with_stanza_id(room: &BareJid, result: &Element) -> Option<Element> {
+    let number = result.attribute("id").filter(|id| id.bytes().all(|byte| byte.is_ascii_digit()))?;
+    let message = result.child("forwarded", ns::FORWARD)?.child("message", ns::CLIENT)?;
+
+    let is_by_room = |id: &&Element| id.attribute("by").is_some_and(|by| is_address_of(room, by));
+    let of_room = message.children().filter(|child| child.is("stanza-id", ns::STANZA_ID)).filter(is_by_room).last()?;
+    let stanza_id = of_room.attribute("id").filter(|id| !id.is_empty() && *id != number)?;
+
+    Some(result.clone().with("id", stanza_id).with(CURSOR, number))
 }

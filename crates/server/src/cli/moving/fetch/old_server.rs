@@ -206,7 +206,7 @@ fn iq(kind: &str, id: Option<&str>, to: Option<&str>) -> Element {
     Element::new("iq", ns::CLIENT).with("type", kind).with_some("id", id).with_some("to", to)
 }
 
-fn is_address_of(room: &BareJid, text: &str) -> bool {
+pub(super) fn is_address_of(room: &BareJid, text: &str) -> bool {
     BareJid::parse(text).is_ok_and(|jid| jid == *room)
 }
 

@@ -3,19 +3,20 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use conclave_config::{Need, decode_text};
+use conclave_config::{EncodingError, Need, decode_text};
 use conclave_xmpp::BareJid;
 
 use crate::admin::call::CliError;
 use crate::cli::moving::report::{Kind, Report};
 
 const PROMPT: &str = "prosody>";
+const ESCAPE: &str = "\\x{";
 
 /// A wrong line is reported, and costs no other line.
 pub(super) fn read(path: &Path, report: &Report) -> Result<BTreeSet<BareJid>, CliError> {
     let unusable = |what: String| CliError::Refused(format!("the list {} {what}", path.display()));
     let bytes = std::fs::read(path).map_err(|cause| unusable(format!("cannot be read: {}", Need::Read.explain(path, &cause))))?;
-    let text = decode_text(&bytes).map_err(|cause| unusable(cause.to_string()))?.replace("\r\n", "\n").replace('\r', "\n");
+    let text = decoded(&bytes).map_err(unusable)?.replace("\r\n", "\n").replace('\r', "\n");
     // A copy of Prosody's interactive shell begins with a banner.
     let first_prompt = text.lines().position(|line| line.starts_with(PROMPT)).unwrap_or(0);
     let mut rooms = BTreeSet::new();
@@ -25,6 +26,33 @@ pub(super) fn read(path: &Path, report: &Report) -> Result<BTreeSet<BareJid>, Cl
         rooms.extend(report.settle(Kind::Rooms, place, named_jid(room).map_err(Into::into))?);
     }
     if rooms.is_empty() { Err(unusable("names no room".to_owned())) } else { Ok(rooms) }
+}
+
+/// With Erlang 25, ejabberd 24 prints Latin-1, and any other character like `\x{5EAD}`. A wrong guess does no harm, because the old
+/// server then has no such room.
+fn decoded(bytes: &[u8]) -> Result<String, String> {
+    let text = match decode_text(bytes) {
+        Ok(text) => text,
+        Err(EncodingError::NotUtf8(_)) => bytes.iter().copied().map(char::from).collect(),
+        Err(cause) => return Err(cause.to_string()),
+    };
+
+    let mut parts = text.split(ESCAPE);
+    let mut unescaped = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        match escaped_character(part) {
+            Some((character, rest)) => unescaped.extend([character].into_iter().chain(rest.chars())),
+            None => unescaped.extend([ESCAPE, part]),
+        }
+    }
+    Ok(unescaped)
+}
+
+/// Reads what follows [`ESCAPE`]. Returns the character and the text after it.
+fn escaped_character(text: &str) -> Option<(char, &str)> {
+    let (digits, rest) = text.split_once('}')?;
+    let character = char::from_u32(u32::from_str_radix(digits, 16).ok()?)?;
+    Some((character, rest))
 }
 
 /// The address of a room or an account.
