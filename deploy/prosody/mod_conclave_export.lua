@@ -16,10 +16,13 @@ local modules = require "core.modulemanager"
 local storage = require "core.storagemanager"
 local datetime = require "util.datetime"
 local hashes = require "util.hashes"
+local jids = require "util.jid"
+local paths = require "util.paths"
 local st = require "util.stanza"
 
 local PIE = "urn:xmpp:pie:0"
 local CLIENT = "jabber:client"
+local CONCLAVE = "urn:conclave:account:1"
 
 ---@class Stanza
 ---@field attr table<string, string>
@@ -41,6 +44,11 @@ local CLIENT = "jabber:client"
 ---@field host string
 ---@field name string
 ---@field document Stanza The `<server-data/>`, without the messages.
+
+---@class Group
+---@field name string
+---@field is_public boolean
+---@field members string[] Their bare JIDs.
 
 ---The name of the store with personal archives.
 ---@param host string
@@ -109,12 +117,40 @@ local function open_document(account, store, kind)
 	return assert(assert(storage.load_driver(account.host, "xep0227")):open_xep0227(store, kind, in_memory))
 end
 
+---Prosody makes an attribute of each property of an account, and fails unless its value is a string or a number.
+---@param properties table
+---@return table
+local function without_suspension(properties)
+	local kept = {}
+	for key, value in pairs(properties) do
+		if key ~= "disabled" and key ~= "disabled_meta" then
+			kept[key] = type(value) == "number" and value or tostring(value)
+		end
+	end
+	return kept
+end
+
+---Prosody 13 also disables an account that waits for its deletion.
+---@param account Account
+---@param full_name string?
+---@return Stanza?
+local function login(account, full_name)
+	local is_disabled = (record(account, "accounts") or {}).disabled
+	if not (is_disabled or full_name) then
+		return nil
+	end
+	return st.stanza("login", { xmlns = CONCLAVE, suspended = is_disabled and "true" or nil, ["full-name"] = full_name })
+end
+
 ---@param account Account
 local function add_standard_stores(account)
 	for _, store in ipairs({ "accounts", "roster", "vcard", "private", "pep" }) do
 		local data = record(account, store)
 		if data and store == "roster" and data[false] then
 			data[false].pending = data[false].pending or {}
+		end
+		if data and store == "accounts" then
+			data = without_suspension(data)
 		end
 		if data then
 			assert(open_document(account, store, "keyval"):set(account.name, data))
@@ -206,10 +242,87 @@ local function write_messages(account, write)
 	write("</archive>")
 end
 
+---Reads the file of `mod_groups`. A line is `[Group]`, `[+Public group]`, `JID` or `JID=Name`.
+---@param host string
+---@return Group[] groups
+---@return table<string, string> full_names The first name that the file gives each JID.
+local function read_groups(host)
+	local groups, full_names = {}, {}
+	local path = config.get(host, "groups_file")
+	if not (path and modules.get_modules_for_host(host):contains("groups")) then
+		return groups, full_names
+	end
+
+	local by_name = {}
+	---@param name string
+	---@return Group
+	local function named(name)
+		if not by_name[name] then
+			by_name[name] = { name = name, is_public = false, members = {} }
+			table.insert(groups, by_name[name])
+		end
+		return by_name[name]
+	end
+
+	local group = named("default")
+	for line in io.lines(paths.resolve_relative_path(prosody.paths.config, path)) do
+		local plus, heading = line:match("^%s*%[(%+?)(.-)%]%s*$")
+		local member = not heading and jids.prep(line:match("^%s*([^%s=]+)"))
+		if heading then
+			group = named(heading)
+			group.is_public = group.is_public or plus == "+"
+		elseif member then
+			table.insert(group.members, member)
+			full_names[member] = full_names[member] or line:match("=%s*(%S.-)%s*$")
+		end
+	end
+	return groups, full_names
+end
+
+---Several hosts can share the file of `mod_groups`. A private group of strangers gives this host's accounts nothing.
+---@param group Group
+---@param host string
+---@return boolean
+local function concerns(group, host)
+	for _, member in ipairs(group.members) do
+		if group.is_public or jids.host(member) == host then
+			return true
+		end
+	end
+	return false
+end
+
+---@param host string
+---@param folder string
+---@return table<string, string> full_names
+local function export_groups(host, folder)
+	local groups, full_names = read_groups(host)
+
+	local document = st.stanza("host", { xmlns = PIE, jid = host })
+	for _, group in ipairs(groups) do
+		if concerns(group, host) then
+			document:tag("group", { xmlns = CONCLAVE, name = group.name, public = group.is_public and "true" or nil })
+			for _, member in ipairs(group.members) do
+				document:tag("member", { jid = member }):up()
+			end
+			document:up()
+		end
+	end
+
+	if #document.tags > 0 then
+		local file = assert(io.open(folder .. "/groups.xml", "w"))
+		assert(file:write(tostring(document), "\n"))
+		assert(file:close())
+		print(("groups: %d written"):format(#document.tags))
+	end
+	return full_names
+end
+
 ---@param host string
 ---@param name string
 ---@param folder string
-local function export(host, name, folder)
+---@param full_name string?
+local function export(host, name, folder, full_name)
 	local document = st.stanza("server-data", { xmlns = PIE }):tag("host", { jid = host }):tag("user", { name = name })
 	local account = { host = host, name = name, document = document }
 	add_standard_stores(account)
@@ -228,6 +341,7 @@ local function export(host, name, folder)
 		write(child)
 	end
 
+	write(login(account, full_name) or "")
 	write(privacy_list(record(account, "blocklist") or {}))
 	write(archive_preferences(account) or "")
 	write_messages(account, write)
@@ -251,9 +365,15 @@ function module.command(arguments)
 		return 1
 	end
 
+	local has_groups, full_names = pcall(export_groups, host, folder)
+	if not has_groups then
+		io.stderr:write(("cannot export the groups of %s: %s\n"):format(host, full_names))
+		return 1
+	end
+
 	local failures = 0
 	for _, name in ipairs(names) do
-		local is_written, failure = pcall(export, host, name, folder)
+		local is_written, failure = pcall(export, host, name, folder, full_names[name .. "@" .. host])
 		if not is_written then
 			io.stderr:write(("cannot export %s@%s: %s\n"):format(name, host, failure))
 			failures = failures + 1

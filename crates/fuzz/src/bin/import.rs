@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 use conclave_accounts::features::import::offline::OfflineMessages;
-use conclave_accounts::features::import::{AccountPlan, archive, login};
+use conclave_accounts::features::import::{AccountPlan, archive, budget, login};
 use conclave_fuzz::DECOY;
 use conclave_muc::Context;
 use conclave_muc::moving::{ImportPlan, LaterDecisions, ImportedMessage};
@@ -14,7 +14,7 @@ use conclave_server::cli::moving::account_file::{self, AccountFile, Entry, Messa
 use conclave_server::cli::moving::account_table;
 use conclave_server::cli::moving::room_file::RoomReader;
 use conclave_server::sheet::invitees;
-use conclave_xmpp::{BareJid, Timestamp, stanza_text};
+use conclave_xmpp::{BareJid, Timestamp};
 
 const NOW: Timestamp = Timestamp(1_800_000_000_000);
 
@@ -38,7 +38,8 @@ fn read_accounts(path: &Path) {
     for entry in account_file::entries(&file) {
         let Ok(Entry::User(user)) = entry else { continue };
         let Ok(jid) = BareJid::parse(&user.name) else { continue };
-        let user = stanza_text::element(user.xml(None).as_bytes()).expect("the node cannot read what the command sends");
+        let Ok(xml) = user.xml(None) else { continue };
+        let user = budget::parse_user(&xml).expect("the node cannot read what the command sends");
 
         let _ = login::read(&jid, &user, None, DECOY);
         let plan = AccountPlan::of(jid, &user, NOW, conclave_cluster::meta::FEATURE_LEVEL);

@@ -15,8 +15,8 @@ const ARCHIVING: &str = "enablearchiving";
 /// ejabberd's field for those whom a visitor may send private messages.
 const WHISPERS_OF_VISITORS: &str = "allow_private_messages_from_visitors";
 
-/// Fields of ejabberd or of a higher feature level, each with a value that loses nothing, because Conclave behaves like that anyway.
-const NEUTRAL: [(&str, &str); 10] = [
+/// Fields of other servers or of a higher feature level, each with a value that loses nothing, because Conclave behaves like that anyway.
+const NEUTRAL: [(&str, &str); 11] = [
     ("allow_query_users", "1"),
     ("allow_subscription", "0"),
     ("allow_visitor_nickchange", "1"),
@@ -27,6 +27,7 @@ const NEUTRAL: [(&str, &str); 10] = [
     ("enable_hats", "0"),
     ("siteonly", "default"),
     ("voice_request_min_interval", "1800"),
+    ("{xmpp:prosody.im}muc#allow_modpm", "0"),
 ];
 
 /// The fields that keep strangers out, silent, or ignorant of addresses.

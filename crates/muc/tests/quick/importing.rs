@@ -56,6 +56,8 @@ fn a_form_is_translated_and_a_lost_protection_closes_the_room() {
         "allow_private_messages_from_visitors=nobody",
         "allow_private_messages_from_visitors=moderators allowpm=moderators",
         "allow_subscription=1 maxusers=5000 roomname=Hall",
+        "{xmpp:prosody.im}muc#allow_modpm=0",
+        "{xmpp:prosody.im}muc#allow_modpm=1",
         "publicroom=1 passwordprotectedroom=1",
         "publicroom=1 whois=none",
         "membersonly=yes",
@@ -88,6 +90,10 @@ fn a_form_is_translated_and_a_lost_protection_closes_the_room() {
           "allowpm=moderators" []
         allow_subscription=1 maxusers=5000 roomname=Hall
           "roomname=Hall" ["the option allow_subscription has no equivalent", "the option maxusers must be an integer from 0 to 100"]
+        {xmpp:prosody.im}muc#allow_modpm=0
+          "" []
+        {xmpp:prosody.im}muc#allow_modpm=1
+          "" ["the option {xmpp:prosody.im}muc#allow_modpm has no equivalent"]
         publicroom=1 passwordprotectedroom=1
           "membersonly=1" ["CLOSED: the room needs a password, but the form has no usable one"]
         publicroom=1 whois=none

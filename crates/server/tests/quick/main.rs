@@ -37,6 +37,8 @@ mod long_values;
 mod many_rooms;
 mod monitoring;
 mod moving_accounts;
+mod moving_groups;
+mod moving_marks;
 mod moving_messages;
 mod moving_rooms;
 mod outside_logins;

@@ -15,7 +15,7 @@ use crate::common::outside::{REFUSED, Site};
 use crate::common::{CONCLAVE, RawClient, between};
 
 const SITE: &str = include_str!("moving_accounts/site.xml");
-const NO_MESSAGES: &str = "<archive xmlns='urn:xmpp:pie:0#mam'/>";
+pub const NO_MESSAGES: &str = "<archive xmlns='urn:xmpp:pie:0#mam'/>";
 const SHA_1: &str = "sasl_mechanisms = ['SCRAM-SHA-1', 'PLAIN']";
 
 /// Runs a command on a folder or file, which its output calls PATH.
@@ -35,7 +35,7 @@ pub fn host(users: &str) -> String {
     format!("<host xmlns='urn:xmpp:pie:0' xmlns:xi='http://www.w3.org/2001/XInclude' jid='localhost'>{users}</host>")
 }
 
-fn exported(site: &Site, words: &str, folder: &Path) -> String {
+pub fn exported(site: &Site, words: &str, folder: &Path) -> String {
     run(site, words, folder);
     let mut files: Vec<_> = fs::read_dir(folder.join("accounts")).unwrap().map(|file| file.unwrap().path()).collect();
     files.sort();
@@ -320,9 +320,90 @@ fn an_import_names_the_unused_accounts_that_its_files_no_longer_have() {
     import(&["stays", "left", "busy"]);
     site.session("busy", "pencil").ask("<presence/>", "<presence");
     expect![[r#"
-        warning: an earlier import has created the account, but these files lack it. If the old server has deleted it, run `conclave user del`
+        warning: an earlier import has created the account, but these files lack it. If the old server has deleted it, run `conclave user del`, or add --suspend-missing
           left@localhost
         accounts: 1 unchanged
     "#]]
     .assert_eq(&import(&["stays"]));
+    assert_eq!(site.plain("left", "pencil"), "left");
+}
+
+#[test]
+fn only_a_complete_folder_suspends_the_accounts_that_it_lacks() {
+    let dir = tempfile::tempdir().unwrap();
+    let site = Site::start(dir.path(), "password_iterations = 4096");
+    let user = |name: &str| format!("<user name='{name}' password='pencil'>{NO_MESSAGES}</user>");
+    let import = |words: &str, file: String| {
+        put(dir.path(), "site.xml", file);
+        run(&site, words, dir.path())
+    };
+    import("import", host(&["stays", "left", "busy"].map(user).concat()));
+    let _busy = site.session("busy", "pencil");
+
+    for (file, fault) in [
+        (host(&user("stays")).replace("</host>", ""), "a file was refused"),
+        (host(&(user("stays") + "<xi:include href='../other.xml'/>")), "a file was refused"),
+        (host(&user("stays")).replace("localhost", "example.net"), "no account of this cluster's domain"),
+    ] {
+        let said = import("import --suspend-missing", file);
+        assert!(said.contains("nothing was imported") && said.contains(fault), "{said}");
+    }
+    let dry = import("import --suspend-missing --dry-run", host(&user("stays")));
+    assert_eq!(site.plain("left", "pencil"), "left");
+
+    let said = import("import --suspend-missing", host(&user("stays")));
+    expect![[r#"
+        warning: --suspend-missing suspends the account, because an earlier import has created it and these files lack it
+          left@localhost
+        accounts: 1 unchanged, 1 suspended
+    "#]]
+    .assert_eq(&said);
+    assert!(dry.ends_with(&said), "{dry}");
+    assert_eq!(["stays", "busy", "left"].map(|name| site.plain(name, "pencil")), ["stays", "busy", "account-disabled"]);
+    assert_eq!(site.plain("local", "password"), "local");
+}
+
+#[test]
+fn an_oversized_account_costs_no_other_and_the_report_stays_short() {
+    let dir = tempfile::tempdir().unwrap();
+    let site = Site::start(dir.path(), "password_iterations = 4096");
+    let unknown: String = (0..1000).map(|number| format!("<e{number}/>")).collect();
+    let large = format!("<query xmlns='jabber:iq:private'><x xmlns='x'>{}</x></query>", "<a b='' c='' d=''/>".repeat(50_000));
+    let user = |name: &str, content: &str| format!("<user name='{name}' password='pencil'>{content}{NO_MESSAGES}</user>");
+    put(dir.path(), "site.xml", host(&[user("large", &large), user("odd", &unknown), unknown].concat()));
+
+    let said = run(&site, "import", dir.path());
+    assert!(said.contains("refused: without its messages, the account has more than 200000 elements"), "{said}");
+    assert!(said.contains("left out: 800 further values\n  PATH/accounts/site.xml\n  odd@localhost\n"), "{said}");
+    assert!(said.contains("accounts: 1 new, 1 refused") && said.matches("left out").count() == 201, "{said}");
+}
+
+#[test]
+fn the_links_to_shared_files_are_counted_by_host() {
+    let dir = tempfile::tempdir().unwrap();
+    let site = Site::start(dir.path(), "password_iterations = 4096");
+    let message = |kind: &str, url: &str| {
+        let content = format!("<body>file</body><x xmlns='jabber:x:oob'><url>{url}</url></x>");
+        format!("<message xmlns='jabber:client' from='bob@example.net/desk' type='{kind}'>{content}</message>")
+    };
+
+    let delay = "<delay xmlns='urn:xmpp:delay' stamp='2020-01-01T00:00:00Z'/>";
+    let line = message("groupchat", "https://Upload.example.org/a/b.png");
+    let result =
+        format!("<result xmlns='urn:xmpp:mam:2' id='1'><forwarded xmlns='urn:xmpp:forward:0'>{delay}{line}</forwarded></result>");
+    let room = format!(
+        "<room xmlns='urn:conclave:room:1' jid='hall@conference.localhost'><x xmlns='jabber:x:data' type='form'/>{result}</room>"
+    );
+    fs::create_dir(dir.path().join("rooms")).unwrap();
+    fs::write(dir.path().join("rooms/hall.xml"), room).unwrap();
+
+    let mut urls = vec!["https://ann:secret@upload.example.org?key".to_owned(), "geo:1,2".to_owned()];
+    urls.extend((10..21).map(|number| format!("http://{number}.example.net:5280/file")));
+    let letters: String = urls.iter().map(|url| message("chat", url)).collect();
+    let user = format!("<user name='ann' password='pencil'><offline-messages>{letters}</offline-messages>{NO_MESSAGES}</user>");
+    put(dir.path(), "site.xml", host(&user));
+
+    let said = run(&site, "import", dir.path());
+    assert!(said.contains("keep the old upload host serving\n  10.example.net:5280: 1\n"), "{said}");
+    assert!(said.contains("  18.example.net:5280: 1\n  other hosts: 2\n  upload.example.org: 2\naccounts: 1 new"), "{said}");
 }

@@ -143,6 +143,16 @@ impl Teams {
         name.into_iter().chain(removals).collect()
     }
 
+    /// Adds a team to this copy, unless its name or a limit forbids that. An import tries its groups so, before it writes.
+    pub fn rehearse_creation(&mut self, new: &Team) -> Result<(), TeamRefusal> {
+        let team = Team { id: self.next_revision(), ..new.clone() };
+        self.check_addition(&team)?;
+
+        self.create(&team);
+        self.apply(&TeamChange::Revision(team.id));
+        Ok(())
+    }
+
     fn decide_creation(&self, new: &Team) -> Result<Option<TeamChange>, TeamRefusal> {
         let is_retry = self.named(&new.name).is_some_and(|team| team.nonce == new.nonce);
         if is_retry {

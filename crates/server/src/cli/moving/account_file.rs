@@ -1,10 +1,12 @@
 //! Reads a file of XEP-0227, one account at a time.
 
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 
-use conclave_accounts::features::import::{AccountPlan, login};
-use conclave_xmpp::parser::DocumentError;
+use conclave_accounts::features::import::{AccountPlan, budget, login};
+use conclave_xmpp::element::Attribute;
+use conclave_xmpp::parser::{Budget, DocumentError};
 use conclave_xmpp::{Element, ns};
 
 use super::folder::{self, XmlFile};
@@ -13,7 +15,10 @@ use crate::admin::IMPORT_BYTES_MAX;
 use crate::admin::operations::account_moves::LoginSource;
 
 /// An account must fit into one request, and JSON can double its size.
-pub(super) const USER_BYTES_MAX: usize = IMPORT_BYTES_MAX / 2 - 8 * 1024;
+const USER_BYTES_MAX: usize = IMPORT_BYTES_MAX / 2 - 8 * 1024;
+
+/// The namespace of the further properties of a Prosody account.
+const PROSODY_PROPERTIES: &str = "http://prosody.im/protocol/extended-xep0227";
 
 /// A file, with the context in which it is read.
 #[derive(Clone)]
@@ -26,22 +31,34 @@ pub struct AccountFile {
 }
 
 pub enum Entry {
-    User(User),
+    User(Box<User>),
+    Group(Group),
     /// The target of an `xi:include` outside all accounts, or why it is not followed.
     Include(Result<AccountFile, String>),
     /// Describes an element outside all accounts.
     Unknown(String),
 }
 
-#[derive(Default)]
+/// A `<group/>` beside the accounts of a host, as Prosody's export module writes it.
+pub struct Group {
+    pub name: String,
+    /// Whether all accounts have the members as contacts.
+    pub is_public: bool,
+    /// Their JIDs, as the file spells them.
+    pub members: Vec<String>,
+}
+
 pub struct User {
     /// The JID, as the file spells it.
     pub name: String,
     password: Option<String>,
     /// The `<scram-credentials/>` elements.
     keys: String,
-    /// The other children that the import of an account reads. They are incomplete if they exceed `USER_BYTES_MAX`.
+    /// The first `<login/>`.
+    login: Option<Element>,
+    /// The other children that the import of an account reads. They are incomplete if they exceed `USER_BYTES_MAX` or `budget`.
     data: String,
+    budget: Budget,
     /// Whether the file says how the account logs in, as Conclave's own files do.
     pub has_source: bool,
     /// How many messages its `<archive/>` has; `None` without that element.
@@ -49,9 +66,9 @@ pub struct User {
     /// The same for its `<offline-messages/>`.
     pub offline: Option<u64>,
     /// Describes the other children and attributes.
-    pub omissions: Vec<String>,
+    pub omissions: BTreeSet<String>,
     /// What the file says that it lacks.
-    pub warnings: Vec<String>,
+    pub warnings: BTreeSet<String>,
     /// The files from which children were included.
     pub included: Vec<PathBuf>,
 }
@@ -115,6 +132,12 @@ fn described(element: &Element) -> String {
     format!("the element <{:.64} xmlns='{:.128}'/>", element.name(), element.namespace())
 }
 
+/// Prosody 13 notes in each account when it was created and updated. No user sees these times.
+fn is_omitted(attribute: &Attribute) -> bool {
+    let name = (attribute.namespace.as_deref(), attribute.name.as_str());
+    !matches!(name, (None, "name" | "password") | (Some(PROSODY_PROPERTIES), "created" | "updated"))
+}
+
 impl AccountReader {
     fn next_entry(&mut self, visitor: Visitor) -> Result<Option<Entry>, DocumentError> {
         loop {
@@ -133,6 +156,7 @@ impl AccountReader {
                 ("user", ns::PIE, Some(host)) => {
                     return self.user(format!("{}@{host}", attribute("name")), &element, visitor).map(Some);
                 }
+                ("group", login::NAMESPACE, Some(_)) if self.depth > 0 => return self.group(&element).map(Some),
                 ("user", ..) => {
                     return Err(self.file.error(format!("<user/> must be inside a <host/> of {}, or included by one", ns::PIE)));
                 }
@@ -154,10 +178,21 @@ impl AccountReader {
         include::target(include, &self.source.path, &self.source.root)
     }
 
+    fn group(&mut self, start: &Element) -> Result<Entry, DocumentError> {
+        let mut members = Vec::new();
+        while let Some(member) = self.file.enter()? {
+            let jid = member.attribute("jid").filter(|_| member.is("member", login::NAMESPACE));
+            members.push(jid.ok_or_else(|| self.file.error("a <group/> may hold only <member jid='…'/>"))?.to_owned());
+            self.file.skip()?;
+        }
+
+        let name = start.attribute("name").unwrap_or_default().to_owned();
+        let is_public = matches!(start.attribute("public"), Some("true" | "1"));
+        Ok(Entry::Group(Group { name, is_public, members }))
+    }
+
     fn user(&mut self, name: String, start: &Element, visitor: Visitor) -> Result<Entry, DocumentError> {
-        let unread = start.attributes().iter().filter(|attribute| !matches!(attribute.name.as_str(), "name" | "password"));
-        let omissions = unread.map(|attribute| format!("the attribute {:.64} of the account", attribute.name.as_str())).collect();
-        let mut user = User { name, password: start.attribute("password").map(str::to_owned), omissions, ..User::default() };
+        let mut user = User::new(name, start);
 
         // XEP-0227 §5: only a child of `<user/>` counts as an include. A deeper one is the user's own data.
         while let Some(child) = self.file.enter()? {
@@ -168,27 +203,61 @@ impl AccountReader {
                 user.add(child, &mut self.file, visitor)?;
             }
         }
-        Ok(Entry::User(user))
+        Ok(Entry::User(Box::new(user)))
     }
 }
 
 impl User {
-    /// The `<user/>` element for the node. `source` applies unless the file names one. An outside source drops password and keys.
-    pub fn xml(&self, source: Option<LoginSource>) -> String {
-        let mut xml = String::new();
-        let start = Element::new("user", ns::PIE);
+    fn new(name: String, start: &Element) -> User {
+        let omitted = start.attributes().iter().filter(|attribute| is_omitted(attribute));
+        User {
+            name,
+            password: start.attribute("password").map(str::to_owned),
+            keys: String::new(),
+            login: None,
+            data: String::new(),
+            budget: budget::FULL,
+            has_source: false,
+            archived: None,
+            offline: None,
+            omissions: omitted.map(|attribute| format!("the attribute {:.64} of the account", attribute.name.as_str())).collect(),
+            warnings: BTreeSet::new(),
+            included: Vec::new(),
+        }
+    }
+
+    /// The `<user/>` element for the node, unless it is too large. `source` applies unless the file names one. An outside source
+    /// drops password and keys.
+    pub fn xml(&self, source: Option<LoginSource>) -> Result<String, String> {
+        budget::check(self.budget)?;
+
         let chosen = source.filter(|_| !self.has_source);
         let keeps_password = chosen.is_none_or(|source| source == LoginSource::Password);
+        let password = self.password.as_deref().filter(|_| keeps_password);
 
-        start.with_some("password", self.password.as_deref().filter(|_| keeps_password)).write_start(&mut xml, ns::CLIENT);
+        let mut xml = String::new();
+        Element::new("user", ns::PIE).with_some("password", password).write_start(&mut xml, ns::CLIENT);
         if keeps_password {
             xml.push_str(&self.keys);
         }
-        if let Some(source) = chosen {
-            let login = Element::new("login", login::NAMESPACE).with("source", source.as_str());
-            login.with_some("chosen", keeps_password.then_some("true")).write(&mut xml, ns::PIE);
+        if let Some(login) = self.login_with(chosen) {
+            login.write(&mut xml, ns::PIE);
         }
-        xml + &self.data + "</user>"
+        xml.extend([&self.data, "</user>"]);
+
+        if xml.len() > USER_BYTES_MAX {
+            return Err(format!("the account has more than {USER_BYTES_MAX} bytes without its messages"));
+        }
+        Ok(xml)
+    }
+
+    /// The node reads only one `<login/>`, so the chosen source joins the file's suspension and full name.
+    fn login_with(&self, chosen: Option<LoginSource>) -> Option<Element> {
+        let Some(source) = chosen else { return self.login.clone() };
+
+        let login = self.login.clone().unwrap_or_else(|| Element::new("login", login::NAMESPACE));
+        let is_password = source == LoginSource::Password;
+        Some(login.with("source", source.as_str()).with_some("chosen", is_password.then_some("true")))
     }
 
     /// Adds the root element of a file.
@@ -207,21 +276,34 @@ impl User {
         match child.name() {
             "archive" => *self.archived.get_or_insert(0) += self.pass_messages(MessageList::Archive, file, visitor)?,
             "offline-messages" => *self.offline.get_or_insert(0) += self.pass_messages(MessageList::Offline, file, visitor)?,
+            // The account will be refused, so nothing more is kept of it.
+            _ if self.budget.is_exceeded() || self.keys.len() + self.data.len() > USER_BYTES_MAX => _ = file.skip()?,
             // `conclave backup extract` names what it cannot write.
             "left-out" if child.namespace() == login::NAMESPACE => {
-                self.warnings.push(format!("the file lacks {:.400}", file.complete(child)?.text()))
+                let what = file.complete_within(child, &mut self.budget)?.text();
+                self.warnings.insert(format!("the file lacks {what:.400}"));
             }
-            _ if AccountPlan::reads(&child) && self.keys.len() + self.data.len() <= USER_BYTES_MAX => {
-                self.has_source |= child.is("login", login::NAMESPACE);
-                let xml = if child.is("scram-credentials", ns::PIE_SCRAM) { &mut self.keys } else { &mut self.data };
-                file.complete(child)?.write(xml, ns::PIE);
+            _ if AccountPlan::reads(&child) => {
+                let child = file.complete_within(child, &mut self.budget)?;
+                self.keep(child);
             }
             _ => {
                 file.skip()?;
-                self.omissions.push(described(&child));
+                self.budget.charge(&child);
+                self.omissions.insert(described(&child));
             }
         }
         Ok(())
+    }
+
+    fn keep(&mut self, child: Element) {
+        if child.is("login", login::NAMESPACE) {
+            self.has_source = self.login.get_or_insert(child).attribute("source").is_some();
+        } else if child.is("scram-credentials", ns::PIE_SCRAM) {
+            child.write(&mut self.keys, ns::PIE);
+        } else {
+            child.write(&mut self.data, ns::PIE);
+        }
     }
 
     /// Reads the list that `file` has just entered. Returns the number of its messages.

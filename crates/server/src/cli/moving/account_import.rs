@@ -6,24 +6,15 @@ use std::sync::Mutex;
 use conclave_node::locks::Locked;
 use conclave_xmpp::{BareJid, JidError, Mechanism};
 
-use super::account_file::{AccountFile, Entry, USER_BYTES_MAX, User, entries};
+use super::account_file::{AccountFile, Entry, User, entries};
 use super::account_survey::Survey;
 use super::message_import::{Receiver, Receivers};
 use super::report::{Fate, Kind, Remark, Report};
 use super::{Failure, ask, in_parallel, progress};
-use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::account_moves::{AccountImport, FindUnusedImports, ImportAccount, LoginSource};
-use crate::admin::operations::accounts::UserList;
-use crate::admin::operations::room_moves::ImportTerms;
-use crate::admin::operations::suspensions::UserLines;
+use crate::admin::call::CliError;
+use crate::admin::operations::account_moves::{AccountImport, ImportAccount, LoginSource};
+use crate::admin::operations::room_moves::{ImportTerms, shortened};
 use crate::args::WhichNode;
-use crate::cli::listing;
-
-/// The node asks a home about each name, and that many of the longest names fit into one request.
-const NAMES_PER_REQUEST: usize = 20;
-
-const MISSING: &str = "an earlier import has created the account, but these files lack it. If the old server has deleted it, run \
-`conclave user del`";
 
 /// What the operator has chosen for the accounts.
 #[derive(Clone, Copy)]
@@ -43,6 +34,8 @@ pub(super) struct CheckedAccounts<'a> {
     /// Whether the operator has named the `replaced` accounts one by one.
     are_named: bool,
     files: &'a [AccountFile],
+    /// The accounts that equal their files, or will.
+    accepted: Mutex<BTreeSet<BareJid>>,
     /// The accounts whose messages may follow.
     receivers: Mutex<Receivers>,
     /// The new and the changed accounts.
@@ -81,6 +74,7 @@ pub(super) fn check<'a>(
         source,
         are_named,
         files: &survey.files,
+        accepted: Mutex::default(),
         receivers: Mutex::default(),
         fates: Mutex::default(),
         mechanisms: Mutex::default(),
@@ -97,30 +91,11 @@ pub(super) fn check<'a>(
         }
         checked.check(jid, user)
     })?;
-
-    // Conclave's own files are often those of a few accounts from a backup.
-    if survey.traits.lacks_source {
-        note_missing_accounts(node, |jid| copies.contains_key(&Some(jid)), report)?;
-    }
     Ok(checked)
 }
 
-/// An account that the old server has deleted since an earlier run would go on taking its old password here.
-fn note_missing_accounts(node: &WhichNode, has_file: impl Fn(BareJid) -> bool, report: &Report) -> Result<(), CliError> {
-    let lines = listing::all(node, |after| UserLines(UserList { after, prefix: None, or_name: None }))?;
-    let missing = lines.into_iter().filter(|line| !line.suspended && !has_file(BareJid::from_stored(&line.account)));
-    let missing: Vec<String> = missing.map(|line| line.account).collect();
-
-    in_parallel(missing.chunks(NAMES_PER_REQUEST), |names| {
-        for name in obtain(node, &FindUnusedImports { names: names.to_vec() })?.names {
-            report.note(Remark::Warning, name, MISSING);
-        }
-        Ok(())
-    })
-}
-
 /// A file may have the other spelling of the cluster's `domain`.
-fn account(name: &str, domain: &str) -> Result<BareJid, JidError> {
+pub(super) fn account(name: &str, domain: &str) -> Result<BareJid, JidError> {
     Ok(BareJid::parse(name)?.spelt_like([domain]).to_bare())
 }
 
@@ -149,16 +124,23 @@ impl CheckedAccounts<'_> {
         self.receivers.locked().clone()
     }
 
+    pub fn accepted(&self) -> BTreeSet<BareJid> {
+        self.accepted.locked().clone()
+    }
+
     pub fn import(&self) -> Result<(), CliError> {
         let bar = progress::bar("importing accounts", self.fates.locked().len() as u64);
         self.for_each(|user| {
             let Some(fate) = self.fates.locked().remove(&user.name) else { return Ok(()) };
             bar.inc(1);
 
-            // An account that is refused now may be another person's, and must get no message.
+            // An account that is refused now may be another person's, and must get no message and no group.
+            let jid = account(&user.name, &self.terms.domain).map_err(|why| why.to_string())?;
+            self.accepted.locked().remove(&jid);
             let receiver = self.receivers.locked().remove(&user.name);
             let generation = self.send(user, false)?.generation;
             self.receivers.locked().extend(receiver.map(|receiver| (user.name.clone(), Receiver { generation, ..receiver })));
+            self.accepted.locked().insert(jid);
             self.report.count(Kind::Accounts, fate, 1);
             Ok(())
         })
@@ -167,13 +149,18 @@ impl CheckedAccounts<'_> {
     fn check(&self, jid: BareJid, user: &User) -> Result<(), Failure> {
         let AccountImport { is_new, differs, mechanisms, losses, omissions, warnings, generation, is_from_trash } =
             self.send(user, true)?;
+        self.accepted.locked().insert(jid.clone());
         if !is_from_trash {
             self.note_messages(jid, user, generation);
         }
 
         losses.iter().for_each(|loss| self.report.note(Remark::Loss, &user.name, loss));
-        omissions.iter().chain(&user.omissions).for_each(|text| self.report.note(Remark::Omission, &user.name, text));
-        warnings.iter().chain(&user.warnings).for_each(|warning| self.report.note(Remark::Warning, &user.name, warning));
+        for (remark, of_node, of_file) in
+            [(Remark::Omission, omissions, &user.omissions), (Remark::Warning, warnings, &user.warnings)]
+        {
+            let of_file = shortened(&Vec::from_iter(of_file.iter().cloned()));
+            of_node.iter().chain(&of_file).for_each(|text| self.report.note(remark, &user.name, text));
+        }
         for (name, has_keys) in mechanisms {
             *self.mechanisms.locked().entry(name).or_default() += u64::from(!has_keys);
         }
@@ -201,10 +188,7 @@ impl CheckedAccounts<'_> {
     }
 
     fn send(&self, user: &User, dry_run: bool) -> Result<AccountImport, Failure> {
-        let xml = user.xml(self.source);
-        if xml.len() > USER_BYTES_MAX {
-            return Err(format!("the account has more than {USER_BYTES_MAX} bytes without its messages").into());
-        }
+        let xml = user.xml(self.source)?;
         let replaces = BareJid::parse(&user.name).is_ok_and(|jid| jid.spellings().any(|jid| self.replaced.contains(&jid)));
         let request =
             ImportAccount { name: user.name.clone(), user: xml, replaces, is_named: replaces && self.are_named, dry_run };

@@ -3,11 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
-use super::account_file::{AccountFile, Entry, User, entries};
+use conclave_xmpp::parser::CUT_SHORT;
+
+use super::account_file::{AccountFile, Entry, Group, User, entries};
 use super::folder::files_in;
 use super::progress;
 use super::report::{Remark, Report};
 use crate::admin::call::CliError;
+use crate::admin::operations::room_moves::shortened;
+
+const EJABBERD_CRASH: &str = ". The export of ejabberd 25.08 and later stops at a banned account: lift its ban for the export, and \
+suspend it here afterwards";
 
 #[derive(Default)]
 pub(super) struct Survey {
@@ -17,6 +23,9 @@ pub(super) struct Survey {
     pub names: Vec<String>,
     /// Those of the files that have direct messages.
     pub message_files: Vec<AccountFile>,
+    pub groups: Vec<Group>,
+    /// Whether a file or an include was refused, so that `names` may lack accounts of the folder.
+    pub is_incomplete: bool,
     pub traits: Traits,
 }
 
@@ -47,7 +56,9 @@ impl Traits {
 #[derive(Default)]
 struct Contents {
     names: Vec<String>,
+    groups: Vec<Group>,
     includes: Vec<AccountFile>,
+    has_refused_include: bool,
     /// The files with parts of accounts.
     parts: Vec<PathBuf>,
     traits: Traits,
@@ -83,6 +94,8 @@ pub(super) fn survey(listed: &[PathBuf], report: &Report) -> Result<Survey, CliE
                 parts.extend(contents.parts);
                 waiting.extend(contents.includes);
                 survey.names.extend(contents.names);
+                survey.groups.extend(contents.groups);
+                survey.is_incomplete |= contents.has_refused_include;
                 survey.traits.add(contents.traits);
                 survey.message_files.extend((contents.traits.messages > 0).then(|| file.clone()));
                 survey.files.push(file);
@@ -92,13 +105,16 @@ pub(super) fn survey(listed: &[PathBuf], report: &Report) -> Result<Survey, CliE
     }
 
     for (path, why) in failures.iter().filter(|(path, _)| !complete.contains(*path) && !parts.contains(*path)) {
-        report.note(Remark::Refusal, path.display(), format!("{why}. No account of the file is imported"));
+        let advice = if why.ends_with(CUT_SHORT) && is_from_ejabberd(path) { EJABBERD_CRASH } else { "" };
+        report.note(Remark::Refusal, path.display(), format!("{why}. No account of the file is imported{advice}"));
+        survey.is_incomplete = true;
     }
     Ok(survey)
 }
 
 fn read(file: &AccountFile, report: &Report) -> Result<Contents, String> {
     let mut contents = Contents::default();
+    let mut unknown = BTreeSet::new();
     for entry in entries(file) {
         match entry? {
             Entry::User(user) => {
@@ -107,11 +123,25 @@ fn read(file: &AccountFile, report: &Report) -> Result<Contents, String> {
                 contents.parts.extend(user.included);
             }
             Entry::Include(Ok(target)) => contents.includes.push(target),
-            Entry::Include(Err(why)) => report.note(Remark::Refusal, file.path.display(), why),
-            Entry::Unknown(element) => report.note(Remark::Omission, file.path.display(), element),
+            Entry::Include(Err(why)) => {
+                report.note(Remark::Refusal, file.path.display(), why);
+                contents.has_refused_include = true;
+            }
+            Entry::Group(group) => contents.groups.push(group),
+            Entry::Unknown(element) => _ = unknown.insert(element),
         }
     }
+
+    for text in shortened(&Vec::from_iter(unknown)) {
+        report.note(Remark::Omission, file.path.display(), text);
+    }
     Ok(contents)
+}
+
+/// ejabberd names the file of a host like `20260131-140509_example_org.xml`.
+fn is_from_ejabberd(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    name.replace(|character: char| character.is_ascii_digit(), "0").starts_with("00000000-000000_")
 }
 
 fn files_below(folder: &Path) -> Result<Vec<PathBuf>, CliError> {

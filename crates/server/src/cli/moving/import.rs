@@ -11,7 +11,7 @@ use super::fetch::{self, FetchArgs};
 use super::folder::{ACCOUNTS, ROOMS, files_in, unlisted};
 use super::report::{Remark, Report};
 use super::room_merge::{RoomFiles, RoomMerger};
-use super::{account_import, message_import, room_import, sources, terms};
+use super::{account_import, group_import, message_import, missing_accounts, room_import, sources, terms};
 use crate::admin::call::CliError;
 use crate::admin::operations::account_moves::LoginSource;
 use crate::args::WhichNode;
@@ -49,6 +49,9 @@ pub struct ImportArgs {
     /// Also lift bans, open rooms, and give rights to the names of deleted accounts, where the files say so
     #[arg(long)]
     widen: bool,
+    /// Suspend the accounts of earlier imports that these files lack, unless they have been used here
+    #[arg(long)]
+    suspend_missing: bool,
     /// Import the rest, although messages, contacts, blocks, bookmarks or keys would be lost
     #[arg(long)]
     accept_loss: bool,
@@ -98,7 +101,9 @@ fn import(asked: &ImportArgs, folder: &Path, report: &Report) -> Result<(), CliE
     note_missing_data(&folder.join(ACCOUNTS), &survey, account_files.is_empty(), report);
 
     let choices = Choices { replaced: asked.replace_accounts.as_deref(), source: asked.source };
+    let missing = missing_accounts::check(node, &terms, &survey, asked.suspend_missing, report)?;
     let accounts = account_import::check(node, &terms, &survey, choices, report)?;
+    let groups = group_import::check(node, &terms, &survey.groups, &accounts.accepted(), report)?;
     let messages = message_import::check(node, &terms, &survey, &accounts.receivers(), report)?;
 
     let merger = RoomMerger::new(node, &terms, folder, asked.widen, report)?;
@@ -109,7 +114,9 @@ fn import(asked: &ImportArgs, folder: &Path, report: &Report) -> Result<(), CliE
     rooms.check_space(&terms, messages.bytes())?;
 
     if asked.dry_run {
+        missing.count();
         accounts.count();
+        groups.count();
         messages.count();
         merger.count(&merges)?;
         rooms.count();
@@ -121,7 +128,8 @@ fn import(asked: &ImportArgs, folder: &Path, report: &Report) -> Result<(), CliE
     }
 
     merger.merge(&merges)?;
-    let imported = accounts.import().and_then(|()| messages.import(&accounts.receivers())).and_then(|()| rooms.import());
+    let imported = missing.suspend().and_then(|()| accounts.import()).and_then(|()| groups.import(&accounts.accepted()));
+    let imported = imported.and_then(|()| messages.import(&accounts.receivers())).and_then(|()| rooms.import());
     imported.map_err(|cause| CliError::Refused(format!("{cause}\nThe import has stopped. Run it again to continue")))
 }
 

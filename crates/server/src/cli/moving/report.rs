@@ -8,6 +8,7 @@ use std::sync::Mutex;
 use conclave_node::locks::Locked;
 
 use super::Failure;
+use super::links::SharedLinks;
 use crate::admin::call::CliError;
 use crate::terminal;
 
@@ -15,6 +16,7 @@ use crate::terminal;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(in crate::cli) enum Kind {
     Accounts,
+    Groups,
     DirectMessages,
     OfflineMessages,
     Rooms,
@@ -26,6 +28,7 @@ impl Kind {
     fn label(self) -> &'static str {
         match self {
             Kind::Accounts => "accounts",
+            Kind::Groups => "groups",
             Kind::DirectMessages => "direct messages",
             Kind::OfflineMessages => "offline messages",
             Kind::Rooms => "rooms",
@@ -42,6 +45,7 @@ pub(in crate::cli) enum Fate {
     New,
     Changed,
     Unchanged,
+    Suspended,
     Skipped,
     Refused,
 }
@@ -64,6 +68,7 @@ pub(in crate::cli) struct Report {
     counts: Mutex<BTreeMap<Kind, BTreeMap<Fate, u64>>>,
     /// Each text, with the rooms, accounts or files that it concerns.
     remarks: Mutex<BTreeMap<(Remark, String), BTreeSet<String>>>,
+    pub(super) links: SharedLinks,
 }
 
 impl Report {
@@ -112,6 +117,8 @@ impl Report {
 
     /// Prints the report. Returns the error that has `ended` the command early, or one for the refusals.
     pub fn print(self, ended: Result<(), CliError>, out: &mut impl Write) -> Result<(), CliError> {
+        self.links.note(&self);
+
         let mut lines = Vec::new();
         for ((remark, text), subjects) in self.remarks.locked().iter() {
             lines.push(match remark {

@@ -165,6 +165,7 @@ fn check_messages(
                 continue;
             }
         };
+        report.links.count(&result);
         ImportedMessage::losses(&result).into_iter().for_each(|loss| report.note(Remark::Omission, room, loss));
         if message.time.0 + CLOCK_ERROR_MS_MAX < time {
             let text = "messages follow one whose time is over a day later, and get that time; correct it if it is wrong";

@@ -122,6 +122,7 @@ impl Mailbox for MailboxCheck<'_> {
     fn take(&mut self, message: FileMessage) -> Result<(), Failure> {
         let place = message.place();
         let report = self.all.report;
+        report.links.count(&message.element);
 
         match message.list {
             MessageList::Archive if ImportedMessage::is_of_other_kind(&message.element) => self.of_other_kinds += 1,
