@@ -25,7 +25,7 @@ from .parts import (
 from .parts.bridge import pictures
 from .parts.losses import cases as losses
 from .parts.losses import judge_test as losses_judge_test
-from .parts.moving import directory, move, rights
+from .parts.moving import backports, directory, move, rights
 from .parts.programs import senders
 from .servers import SERVERS
 from .sites import SETUPS
@@ -46,6 +46,7 @@ CASES: dict[str, Callable[[Lab], Coroutine[None, None, None]]] = {
     **{f"traffic/{fault}/{setup}": partial(traffic.run, setup, fault) for fault in FAULTS for setup in SETUPS},
     **{f"losses/{name}": case for name, case in losses.CASES.items()},
     **{f"moving/{server}": partial(move.run, server) for server in SERVERS},
+    **{f"moving/backports/{server}": partial(backports.run, server) for server in SERVERS},
     **{f"moving/ldap/{server}": partial(directory.run, server) for server in SERVERS},
     **{f"moving/rights/{server}": partial(rights.run, server) for server in SERVERS},
     **{f"absent/{setup}": partial(absent.run, setup) for setup in SETUPS if setup.server == "prosody"},

@@ -7,8 +7,10 @@ listen:
   - {port: 5222, module: ejabberd_c2s, starttls: true}
 # The settings of the manual end among the modules.
 $manual
+  mod_admin_extra: {}
   mod_blocking: {}
   mod_disco: {}
+  mod_last: {}
   mod_mam: {}
   mod_offline: {}
   mod_privacy: {}
