@@ -4,7 +4,7 @@ use conclave_xmpp::Element;
 use conclave_xmpp::parser::{Budget, Document};
 
 /// The most elements and attributes of an account without its messages. They take up to about 100 MB. An account with a full
-/// roster, a full blocklist, 1,000 bookmarks and 256 PEP nodes has about 50,000.
+/// roster, a full blocklist, 1,000 bookmarks and 256 PEP nodes has fewer than 50,000.
 const NODES_MAX: usize = 200_000;
 
 /// The most bytes of their namespaces. That is 80 for each, and those of the standards have less than 50.

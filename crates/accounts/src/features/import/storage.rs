@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use conclave_xmpp::{Element, StanzaError, ns, stanza_text};
+use conclave_xmpp::{Element, Fragment, StanzaError, ns, stanza_text};
 
 use super::ejabberd_ban;
 use super::pep_index::{FileNode, PepIndex};
 use super::plan::{AccountPlan, inside};
+use crate::features::pep::publishing::{PAYLOAD, too_big};
 use crate::features::pep::{self, Access, NodeConfig};
 use crate::features::{bad_request, bookmarks, jid_of};
 
@@ -19,6 +20,11 @@ fn pubsub(operation: Element) -> Element {
 
 fn private_query(element: Element) -> Element {
     Element::new("query", ns::PRIVATE).with_child(element)
+}
+
+/// The rules check that too, but a request needs a copy of the payload first.
+fn check_size(payload: &Element) -> Result<(), StanzaError> {
+    PAYLOAD.check_len(Fragment::standalone(payload).as_str().len()).map_err(too_big)
 }
 
 /// A random id would differ in the next run.
@@ -46,7 +52,10 @@ impl AccountPlan {
             let list = plan.merged(list, index);
             plan.set(private_query(list))
         });
-        self.take_each(others, what, |plan, element| plan.set_and_shelve(private_query(element.clone())));
+        self.take_each(others, what, |plan, element| {
+            check_size(element)?;
+            plan.set_and_shelve(private_query(element.clone()))
+        });
     }
 
     fn add_node(&mut self, node: &FileNode) -> Result<(), StanzaError> {
@@ -96,6 +105,8 @@ impl AccountPlan {
             node.items.iter().enumerate().skip(evicted),
             |(position, item)| format!("the item {} of the PEP node {name}", id_of(item, position)),
             |plan, (position, item)| {
+                item.children().try_for_each(check_size)?;
+
                 let item = Element::clone(item).with("id", &id_of(item, position));
                 let request = pubsub(Element::new("publish", ns::PUBSUB).with("node", name).with_child(item));
                 if READ_BY_RULES.contains(&name) { plan.set(request) } else { plan.set_and_shelve(request) }

@@ -7,7 +7,7 @@ use crate::features::{avatar, bad_request, bookmarks};
 use crate::{AccountData, AccountStep, DataChange, Decision};
 
 /// The largest items are avatars. A picture of 150 KiB fits.
-const PAYLOAD: Limit = Limit::xml_bytes("an item", 200 * 1024);
+pub(crate) const PAYLOAD: Limit = Limit::xml_bytes("an item", 200 * 1024);
 /// A larger payload is a value: it stays on disk, and events name only its item.
 pub(crate) const INLINE_BYTES_MAX: usize = 4 * 1024;
 /// The longest ids are the JIDs of bookmarked rooms.

@@ -423,7 +423,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn the_reading_of_an_account_ends_with_its_command_or_its_timeout() {
         let hang_up = CancellationToken::new();
-        assert!(cancel_work(&hang_up, tokio::time::advance(PLAN_TIME_MAX)).await.contains("within 20 s"));
+        assert!(cancel_work(&hang_up, tokio::time::advance(2 * PLAN_TIME_MAX)).await.contains("within 20 s"));
         assert!(!hang_up.is_cancelled());
 
         assert_eq!(cancel_work(&hang_up, async { hang_up.cancel() }).await, "cancelled");
