@@ -101,6 +101,7 @@ impl Decision {
             && is_remote
         {
             remote_rooms::note_said(self, session, to, message, &encoded);
+            whispers::note_talk(self, session, to, message);
             whispers::copy_sent(self, session, to, message, &encoded);
         }
         self.post(&session.jid, [to.clone()], &Content::Stanza(encoded));

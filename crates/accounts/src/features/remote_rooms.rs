@@ -7,6 +7,8 @@ mod archive;
 mod change;
 mod cursor;
 mod held_lines;
+mod members;
+mod notices;
 mod own_lines;
 mod rejoin;
 mod removal;
@@ -69,6 +71,8 @@ pub struct SeatAbroad {
     pub repair: Option<Box<Repair>>,
     /// The user's lines that the room has not reflected yet, oldest first. Since feature level 21.
     pub own_lines: Vec<OwnLine>,
+    /// Whether the user knows that the client's list of occupants may be stale. Since feature level 22.
+    pub has_stale_list: bool,
 }
 
 /// What a client believes of its seat.
@@ -184,7 +188,7 @@ impl Decision {
                 if seat.stage == SeatStage::Joined && self.has(Feature::SeatRepairs) && place < SEATS_MAX {
                     after.seats[place] = repair::begin(self, &bound.session, seat.clone());
                 } else if seat.stage == SeatStage::Gapless {
-                    repair::tell_of_missing_lines(self, &bound.session, seat);
+                    notices::tell_of_missing_lines(self, &bound.session, seat);
                     let told = SeatAbroad { since: now, changes: seat.changes.max(1), ..seat.clone() };
                     after.seats.iter_mut().filter(|other| *other == seat).for_each(|other| *other = told.clone());
                 } else {
@@ -298,6 +302,10 @@ pub(crate) fn note_received(decision: &mut Decision, from: &Jid, to: &Jid, stanz
         return false;
     }
 
+    if let Stanza::Message(message) = stanza {
+        whispers::note_talk(decision, &session, from, message);
+    }
+
     let Some(sign) = sign_of(stanza) else { return true };
     let is_shown = follow_room(decision, &session, from, stanza, sign);
     if is_shown && sign == Sign::Talk {
@@ -388,6 +396,7 @@ fn new_seat(decision: &Decision, occupant: &Jid, stage: SeatStage) -> SeatAbroad
         cursor,
         repair: None,
         own_lines: Vec::new(),
+        has_stale_list: false,
     }
 }
 
@@ -401,6 +410,7 @@ fn record(decision: &mut Decision, session: &Session, occupant: &Jid, stage: Sea
             seat.cursor = former.cursor;
             seat.repair = former.repair;
             seat.own_lines = former.own_lines;
+            seat.has_stale_list = former.has_stale_list;
         }
     }
     store(decision, session, seat);

@@ -4,7 +4,7 @@ use conclave_xmpp::delay::delay;
 use conclave_xmpp::{Condition, Element, Feature, Iq, Jid, Message, MessageKind, Stamp, Stanza, Timestamp, ns, stamp::TIES_MAX};
 
 use super::cursor::{self, Cursor};
-use super::{RepairStep, Repairing, is_same_room, requests};
+use super::{Repair, RepairStep, Repairing, is_same_room, requests};
 
 /// The lines that one repair fetches, besides the held ones. A client that has missed more is better served by its own query.
 const LINES_MAX: u32 = 500;
@@ -61,6 +61,13 @@ impl Archived<'_> {
     }
 }
 
+impl Repair {
+    pub(super) fn begin_pause(&mut self, now: u64) {
+        self.step = RepairStep::Pause;
+        self.due = now + WRITE_MS_MAX;
+    }
+}
+
 impl Repairing<'_> {
     /// Call this when the room has the seat, so that every later line comes live.
     pub(super) fn pause(mut self) {
@@ -68,8 +75,7 @@ impl Repairing<'_> {
             return self.ask_archive();
         }
 
-        self.repair.step = RepairStep::Pause;
-        self.repair.due = self.decision.at.clock + WRITE_MS_MAX;
+        self.repair.begin_pause(self.decision.at.clock);
         self.save();
     }
 
@@ -177,8 +183,14 @@ impl Repairing<'_> {
             message.payloads.push(delay(room.as_str(), stamp));
         }
 
-        if message.kind == MessageKind::Groupchat {
-            self.deliver(&author, &Stanza::Message(message));
+        if message.kind != MessageKind::Groupchat {
+            return;
+        }
+        self.repair.has_read_subject |= message.is_subject() && self.view().is_some();
+
+        let line = Stanza::Message(message);
+        if !self.view().is_some_and(|view| view.has_aside(&line)) {
+            self.deliver(&author, &line);
         }
     }
 

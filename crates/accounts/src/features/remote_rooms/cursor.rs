@@ -44,10 +44,22 @@ impl Cursor {
     }
 }
 
-fn is_surely_archived(line: &Stanza) -> bool {
-    let forbids_storing = |payload: &Element| payload.is("no-store", ns::HINTS) || payload.is("no-permanent-store", ns::HINTS);
+pub(super) fn is_surely_archived(line: &Stanza) -> bool {
     let is_text = matches!(line, Stanza::Message(message) if message.is_talk() && !message.is_subject());
-    is_text && !line.payloads().iter().any(forbids_storing)
+    is_text && !forbids_storing(line)
+}
+
+/// The id of an *aside*: a reaction, a marker, a subject, or any other line that may be archived but moves no cursor.
+pub(super) fn aside_id<'a>(room: &Jid, line: &'a Stanza) -> Option<&'a str> {
+    let has_chat_state = line.payloads().iter().any(|payload| payload.namespace() == ns::CHAT_STATES);
+    let asks_for_storing = line.payloads().iter().any(|payload| payload.is("store", ns::HINTS));
+    let may_be_archived = !forbids_storing(line) && (asks_for_storing || !has_chat_state);
+
+    stanza_id(room, line).filter(|_| may_be_archived && !is_surely_archived(line))
+}
+
+fn forbids_storing(line: &Stanza) -> bool {
+    line.payloads().iter().any(|payload| payload.is("no-store", ns::HINTS) || payload.is("no-permanent-store", ns::HINTS))
 }
 
 /// Whether this is a line of a room, live or from a repair's query. If one is lost, a later one would move the cursor past it.

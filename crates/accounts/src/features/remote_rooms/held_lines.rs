@@ -5,6 +5,7 @@ use std::sync::Arc;
 use conclave_xmpp::{BareJid, Encoded, Jid, Stanza};
 
 use super::cursor::{Cursor, shows_no_archive, stanza_id};
+use super::views::subject_digest;
 use super::{Repairing, SeatChange, is_same_room};
 use crate::RemoteStanza;
 use crate::sessions::relayed_abroad;
@@ -39,9 +40,8 @@ impl Repairing<'_> {
     /// Takes a live line. The oldest ones make room for it, and must come from the archive. So all that is missing precedes the
     /// held lines, and the notice stands in its place.
     pub(super) fn hold(&mut self, from: &Jid, line: &Stanza) {
-        // The subject of a join does not stand where the archive has it.
-        let ends_join = self.ends_join(from, line);
-        let id = stanza_id(from, line).filter(|_| !ends_join);
+        self.note_end_of_list(from, line);
+        let id = stanza_id(from, line).filter(|_| !self.may_be_subject_of_join(line));
         let held = self.held_lines();
 
         // Prosody repeats its unacknowledged stanzas on the next stream. The client has all of them up to the cursor.
@@ -87,6 +87,11 @@ impl Repairing<'_> {
         is_talk && !self.view().is_some_and(|view| view.has(from, line))
     }
 
+    pub(super) fn holds_news(&self) -> bool {
+        let mut held = self.held_lines().into_iter().filter_map(|line| self.parse(&line));
+        held.any(|line| self.is_news(&line.from, &line.stanza))
+    }
+
     /// The place of a line among the room's held lines.
     pub(super) fn place_of_held(&self, id: &str) -> Option<usize> {
         let mut held = self.all_held_lines().iter().filter(|line| line.is_of(&self.seat.occupant));
@@ -102,14 +107,36 @@ impl Repairing<'_> {
         Some(self.parse(&held[place])?.stanza)
     }
 
+    pub(super) fn release_all(&mut self) {
+        let held = self.held_lines();
+        held.iter().for_each(|line| self.release(line));
+        self.forget_held(held.len());
+    }
+
     /// Sends a held line. The caller removes it.
-    pub(super) fn release(&mut self, line: &HeldLine) {
+    fn release(&mut self, line: &HeldLine) {
         let Some(parsed) = self.parse(line) else { return };
+
+        let is_old = match line.id {
+            Some(_) => self.view().is_some_and(|view| view.has_aside(&parsed.stanza)),
+            None => self.is_outdated_subject(&parsed.stanza),
+        };
+        if is_old {
+            return;
+        }
 
         self.deliver(&parsed.from, &parsed.stanza);
         if let Some(cursor) = Cursor::after(&parsed.from, &parsed.stanza, self.decision.at.now) {
             self.seat.cursor = Some(cursor);
         }
+    }
+
+    /// Takes a held line without an id. An archive with subjects can have given a later one than that of an earlier join.
+    fn is_outdated_subject(&self, line: &Stanza) -> bool {
+        let Some(subject) = subject_digest(line).filter(|_| self.repair.has_read_subject) else { return false };
+
+        let newest = self.held_lines().iter().rev().find_map(|held| subject_digest(&self.parse(held)?.stanza));
+        !self.repair.has_whole_list || newest != Some(subject)
     }
 
     /// A home wrote the stanza from parsed elements, so it is well-formed.

@@ -128,7 +128,7 @@ fn take_refusal(decision: &mut Decision, session: &Session, mut seat: SeatAbroad
     match seat.repair.as_ref().map(|repair| repair.step) {
         Some(RepairStep::Waiting | RepairStep::Ping | RepairStep::Discovery) => {}
         Some(RepairStep::Join) => send_refused(decision, session, &mut seat),
-        Some(RepairStep::Features | RepairStep::Pause | RepairStep::Archive) | None => {
+        Some(RepairStep::Features | RepairStep::Pause | RepairStep::Members | RepairStep::Archive) | None => {
             seat = repair::begin(decision, session, seat)
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!                                     .- large room --.
-//! Waiting -> Ping -+- result -> Features -+-> Join ---+-> Pause -> Archive -> the held lines and the leaves follow
+//! Waiting -> Ping -+- result -> Features -+-> Join ---+-> Pause -> Members -> Archive -> the held lines and the leaves follow
 //!                  `- error --> Discovery -'
 //! ```
 //!
@@ -12,7 +12,8 @@ use conclave_xmpp::{Condition, Element, Feature, Iq, IqKind, Jid, Session, Stanz
 
 use super::cursor::Cursor;
 use super::{
-    CHANGES_MAX, SeatAbroad, SeatStage, Sign, archive, is_occupant_of, new_seat, own_lines, removal, requests, sign_of, views,
+    CHANGES_MAX, SeatAbroad, SeatStage, Sign, archive, is_occupant_of, new_seat, notices, own_lines, removal, requests, sign_of,
+    views,
 };
 use crate::remote::has_status;
 use crate::sessions::relayed_abroad;
@@ -31,6 +32,9 @@ const PAUSE_MS_MAX: u64 = 300_000;
 /// The user hears of no failed request before this time. Most outages are shorter.
 const UNTOLD_MS_MAX: u64 = 20_000;
 
+/// Held lines wait no longer for a room that has fallen silent. The lines before them then count as missing.
+const HELD_MS_MAX: u64 = 60_000;
+
 /// A repair that has lasted a day ends with status 333.
 const AGE_MS_MAX: u64 = 24 * 60 * 60 * 1000;
 
@@ -39,9 +43,6 @@ const FAILURES_MAX: u32 = 3;
 
 /// A seat that has lasted this long gets a new budget of changes.
 const STABLE_MS: u64 = 60 * 60 * 1000;
-
-const INCOMPLETE: &str = "Messages may be missing here: the connection to this room's server broke.";
-const OUT_OF_REACH: &str = "This room's server cannot be reached. You stay in the room while your server keeps trying.";
 
 /// The progress of a repair. Times are those of the shard clock, in milliseconds.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -80,6 +81,14 @@ pub struct Repair {
     pub awaits_subject: bool,
     /// Whether the room has listed all its occupants since the join.
     pub has_whole_list: bool,
+    /// Whether an unchanged presence of another occupant has come since the join. Unlike a changed one, it is hardly a live one.
+    pub has_relisted: bool,
+    /// Whether the room, which has answered the ping, is a bridge.
+    pub is_bridge: bool,
+    /// Whether the archive has given a subject.
+    pub has_read_subject: bool,
+    /// How many lists of affiliations the room has given since the join.
+    pub lists: u32,
 }
 
 /// What a repair waits for.
@@ -98,6 +107,8 @@ pub enum RepairStep {
     Join,
     /// The time that the archive takes to write the last missed line. Since feature level 22.
     Pause,
+    /// A list of affiliations, if a member is gone. Since feature level 22.
+    Members,
     /// A page of the archive.
     Archive,
 }
@@ -117,10 +128,15 @@ impl Repair {
         matches!(self.step, RepairStep::Waiting | RepairStep::Pause)
     }
 
+    /// Whether the join is over, or was left out.
+    pub(super) fn is_past_join(&self) -> bool {
+        matches!(self.step, RepairStep::Pause | RepairStep::Members | RepairStep::Archive)
+    }
+
     /// Counts the failure of the current request if the room is in reach. Returns whether it is.
     fn count_failure(&mut self) -> bool {
         let has_answered = match self.step {
-            RepairStep::Features | RepairStep::Pause | RepairStep::Archive => true,
+            RepairStep::Features | RepairStep::Pause | RepairStep::Members | RepairStep::Archive => true,
             RepairStep::Join => self.has_seat,
             RepairStep::Waiting | RepairStep::Ping | RepairStep::Discovery => false,
         };
@@ -141,6 +157,8 @@ pub(super) fn begin(decision: &mut Decision, session: &Session, mut seat: SeatAb
     });
     // Gaps that never end must not silence the room.
     repair.count_failure();
+    // The join may take a seat that this gap has cost, and the next ping would not show that loss.
+    repair.is_incomplete |= repair.is_bridge && repair.step == RepairStep::Join;
     repair.step = RepairStep::Waiting;
     repair.due = now;
     repair.awaits_subject = false;
@@ -150,19 +168,15 @@ pub(super) fn begin(decision: &mut Decision, session: &Session, mut seat: SeatAb
     seat
 }
 
-pub(super) fn tell_of_missing_lines(decision: &mut Decision, session: &Session, seat: &SeatAbroad) {
-    requests::tell_user(decision, session, seat, INCOMPLETE);
-    decision.seat_counts.incomplete_repairs += 1;
-}
-
 /// Takes the room's removal of a joined seat. Returns true if a repair hides it from the client.
 ///
-/// A room removes an occupant whose lines have bounced. It should say so with status 333, but during a repair any removal counts
-/// that no moderator has ordered.
+/// A room removes an occupant whose lines have bounced. It should say so with status 333. Without that, a removal counts if no
+/// moderator has ordered it, and it names an error or comes during a repair.
 pub(super) fn replaces_removal(decision: &mut Decision, session: &Session, seat: &SeatAbroad, removal: &Stanza) -> bool {
     let is_destroyed = removal.payloads().iter().any(|x| x.child("destroy", ns::MUC_USER).is_some());
     let is_ordered = is_destroyed || ["301", "307", "321", "322"].iter().any(|code| has_status(removal, code));
-    let is_technical = has_status(removal, "333") || (seat.repair.is_some() && !is_ordered);
+    let follows_bounce = seat.repair.is_some() || names_error(removal);
+    let is_technical = has_status(removal, "333") || (follows_bounce && !is_ordered);
 
     let now = decision.at.clock;
     let changes = if now >= seat.since.saturating_add(STABLE_MS) { 0 } else { seat.changes };
@@ -175,6 +189,15 @@ pub(super) fn replaces_removal(decision: &mut Decision, session: &Session, seat:
 
     begin(decision, session, SeatAbroad { since: now, changes: changes + 1, ..seat.clone() });
     true
+}
+
+/// ejabberd and MongooseIM put the condition of the bounce into the status text, in any language. "gone" would be a mere word.
+fn names_error(removal: &Stanza) -> bool {
+    let Some(status) = removal.payloads().iter().find(|payload| payload.is("status", ns::CLIENT)) else { return false };
+
+    let text = status.text();
+    let mut words = text.split(|letter: char| !letter.is_ascii_lowercase() && letter != '-');
+    words.any(|word| word.contains('-') && Condition::parse(word).is_some())
 }
 
 impl<'a> Repairing<'a> {
@@ -245,6 +268,8 @@ impl<'a> Repairing<'a> {
         if self.age() >= AGE_MS_MAX {
             self.give_up();
         } else if self.repair.step == RepairStep::Pause {
+            self.ask_members();
+        } else if self.repair.step == RepairStep::Members {
             self.ask_archive();
         } else if self.repair.step == RepairStep::Join && self.repair.has_seat {
             self.take_failed_join();
@@ -268,9 +293,11 @@ impl<'a> Repairing<'a> {
             RepairStep::Ping if is_result => self.ask(RepairStep::Features),
             // biboumi says so of a seat that it has lost.
             RepairStep::Ping if condition == Some(Condition::RemoteServerNotFound) => self.ask(RepairStep::Discovery),
+            RepairStep::Members => self.take_list(answer),
             _ if is_temporary(&answer.payloads) => self.retry(),
             RepairStep::Ping => self.ask(RepairStep::Discovery),
             RepairStep::Features => {
+                self.repair.is_bridge = self.repair.has_seat && answer.payload().is_some_and(is_bridge);
                 self.note_features(answer.payload());
                 if self.has_list() { self.join_room() } else { self.pause() }
             }
@@ -329,7 +356,12 @@ impl<'a> Repairing<'a> {
 
         if !is_in_reach && !self.repair.has_warned && self.age() >= UNTOLD_MS_MAX {
             self.repair.has_warned = true;
-            requests::tell_user(self.decision, self.session, &self.seat, OUT_OF_REACH);
+            self.tell_of_outage();
+        }
+
+        // The repair goes on, because the seat may be lost.
+        if !is_in_reach && self.age() >= HELD_MS_MAX && self.holds_news() {
+            self.skip_gap();
         }
 
         self.repair.step = RepairStep::Waiting;
@@ -339,11 +371,8 @@ impl<'a> Repairing<'a> {
 
     /// Ends the repair, and sends the held lines.
     pub fn finish(mut self) {
-        if self.repair.is_incomplete {
-            tell_of_missing_lines(self.decision, self.session, &self.seat);
-        }
-
-        self.held_lines().iter().for_each(|line| self.release(line));
+        self.tell_of_losses();
+        self.release_all();
         self.tell_of_leaves();
         own_lines::send_refused(self.decision, self.session, &mut self.seat);
         self.decision.replace_seat(self.session, self.seat);
@@ -356,10 +385,19 @@ impl<'a> Repairing<'a> {
         self.finish();
     }
 
+    /// Gives up the lines before the held ones, and sends these.
+    fn skip_gap(&mut self) {
+        notices::tell_of_missing_lines(self.decision, self.session, &self.seat);
+        self.repair.is_incomplete = false;
+
+        self.seat.cursor = Some(Cursor::at(self.decision.at.now));
+        self.release_all();
+    }
+
     /// Ends the repair of a seat that is lost. The client still gets the lines that have come.
     fn abandon(mut self) {
         if !self.held_lines().is_empty() {
-            return self.finish_incomplete();
+            self.skip_gap();
         }
 
         own_lines::send_refused(self.decision, self.session, &mut self.seat);
@@ -380,11 +418,12 @@ impl<'a> Repairing<'a> {
     /// Sends a stanza of the room to the client, unless the user blocks its author. A subject can come with the join and from the
     /// archive, and passes only if it is new.
     pub fn deliver(&mut self, from: &Jid, line: &Stanza) {
-        if self.view().is_some_and(|view| view.has(from, line)) {
-            return;
-        }
+        let is_known = self.view().is_some_and(|view| view.has(from, line));
         views::note_shown(self.decision, self.session, from, line);
-        self.send_to_client(from, line);
+
+        if !is_known {
+            self.send_to_client(from, line);
+        }
     }
 
     pub fn send_to_client(&mut self, from: &Jid, line: &Stanza) {

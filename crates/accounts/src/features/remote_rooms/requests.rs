@@ -1,14 +1,12 @@
-//! The stanzas that a repair sends in the session's name, and the notices that it gives the user.
-
-use std::slice::from_ref;
+//! The stanzas that a repair sends in the session's name.
 
 use conclave_xmpp::{
-    DataForm, Element, Encoded, Field, FieldKind, FormKind, IqKind, Jid, Presence, PresenceKind, Session, Stanza, StanzaName,
+    DataForm, Element, Encoded, Field, FieldKind, FormKind, IqKind, Jid, Presence, PresenceKind, Stanza, StanzaName,
     StanzaWriter, ns,
 };
 
-use super::{RepairStep, Repairing, SeatAbroad};
-use crate::{Content, Decision, Delivery};
+use super::{RepairStep, Repairing};
+use crate::Content;
 
 const ID_PREFIX: &str = "seat-repair-";
 
@@ -32,19 +30,6 @@ pub(super) fn is_late_answer(stanza: &Stanza) -> bool {
     }
 }
 
-/// Writes a line into the user's view of a room. It comes from a nick, because Gajim and Converse lose a line of the room itself.
-pub(super) fn tell_user(decision: &mut Decision, session: &Session, seat: &SeatAbroad, text: &str) {
-    let from = format!("{}/{}", seat.occupant.to_bare(), session.jid.domain());
-    let id = format!("notice-{:016x}", decision.random());
-
-    let notice = StanzaWriter::new(StanzaName::Message)
-        .attribute("from", &from)
-        .attribute("id", &id)
-        .attribute("type", "groupchat")
-        .element(&Element::new("body", ns::CLIENT).with_text(text));
-    decision.send(from_ref(session), Delivery::Session, &notice.finish());
-}
-
 impl Repairing<'_> {
     /// Sends the request of the current step.
     pub(super) fn send_request(&mut self) {
@@ -56,6 +41,7 @@ impl Repairing<'_> {
             RepairStep::Ping => (occupant, self.iq(IqKind::Get, &Element::new("ping", ns::PING))),
             RepairStep::Discovery | RepairStep::Features => (room, self.iq(IqKind::Get, &Element::new("query", ns::DISCO_INFO))),
             RepairStep::Join => (self.wanted_address().clone(), self.join()),
+            RepairStep::Members => (room, self.iq(IqKind::Get, &self.next_list())),
             RepairStep::Archive => (room, self.iq(IqKind::Set, &self.next_page())),
         };
         self.decision.post(&self.session.jid, [to], &Content::Stanza(request.finish()));

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use conclave_xmpp::{Jid, Session};
 
-use super::{RepairStep, Repairing};
+use super::Repairing;
 use crate::{Decision, SessionState};
 
 /// The repairs of one shard that may wait for answers of one domain. The requests of 16 shards then pass Prosody's usual limit
@@ -67,8 +67,8 @@ impl Decision {
 
             for seat in &state.seats {
                 let Some(repair) = &seat.repair else { continue };
-                let has_joined = matches!(repair.step, RepairStep::Pause | RepairStep::Archive);
-                let presences = state.view(&seat.occupant).filter(|_| !has_joined).map_or(0, |view| view.listed().len());
+                let presences =
+                    state.view(&seat.occupant).filter(|_| !repair.is_past_join()).map_or(0, |view| view.listed().len());
 
                 let is_idle = repair.is_idle();
                 let turn = Turn { session: &bound.session, occupant: &seat.occupant, due: repair.due, is_idle, presences };

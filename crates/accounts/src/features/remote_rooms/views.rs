@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use conclave_xmpp::{BareJid, Element, Encoded, Feature, Fragment, Jid, Presence, PresenceKind, Session, Stanza, ns};
 
-use super::{SeatChange, is_same_room};
+use super::cursor::{aside_id, is_surely_archived, stanza_id};
+use super::{SeatChange, is_line, is_same_room};
 use crate::features::wipes::digest;
 use crate::remote::has_status;
 use crate::step::FIELD_BYTES;
@@ -20,11 +21,19 @@ const VIEWS_BYTES_MAX: usize = 48 * 1024;
 /// A view keeps no longer presence. The join of a repair then has only the session's availability and capabilities.
 const PRESENCE_BYTES_MAX: usize = 1024;
 
-/// The estimated size of an occupant in the log, without its nick.
-const OCCUPANT_BYTES: usize = 24;
+/// Enough for a marker of each member of a large group. A view keeps the first asides, so that later ones come again in order.
+const ASIDES_MAX: usize = 128;
+
+/// The estimated size of an occupant in the log, without its nick and address.
+const OCCUPANT_BYTES: usize = 36;
+
+/// The size of a digest or a time in the log.
+const NUMBER_BYTES: usize = 8;
+
+pub(super) const NO_AFFILIATION: &str = "none";
 
 /// The affiliations that an occupant can have.
-const AFFILIATIONS: [&str; 4] = ["none", "member", "admin", "owner"];
+const AFFILIATIONS: [&str; 4] = [NO_AFFILIATION, "member", "admin", "owner"];
 
 /// What a client knows of one remote room.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -37,6 +46,10 @@ pub struct RoomView {
     pub subject: Option<u64>,
     /// What the client has last told the room.
     pub own: OwnPresence,
+    /// The digests of the ids of the reactions, markers and subjects that the client has got since the line at its cursor.
+    pub asides: Vec<u64>,
+    /// The shard clock at the session's last private message in this room, sent or received, in milliseconds.
+    pub last_whisper: Option<u64>,
 }
 
 /// An occupant whose presence the client has got.
@@ -46,6 +59,10 @@ pub struct KnownOccupant {
     pub nick: Arc<str>,
     /// The affiliation, by its name.
     pub affiliation: Arc<str>,
+    /// The real address, if the presence has shown it together with an affiliation.
+    pub address: Option<BareJid>,
+    /// The digest of what stays through a change of nick, if the room shows any such thing.
+    pub identity: Option<u64>,
     /// The digest of what the presence shows.
     pub digest: u64,
     /// Whether a repair has joined, and the room has not listed this occupant yet.
@@ -82,6 +99,12 @@ pub enum ViewChange {
     RemoveDoubted,
     /// Forgets the occupants until the client's next join.
     Unlist,
+    /// Adds the digest of an aside's id.
+    Aside(u64),
+    /// Removes all asides.
+    ForgetAsides,
+    /// Replaces the time of the last private message.
+    Whisper(u64),
 }
 
 impl RoomView {
@@ -104,22 +127,38 @@ impl RoomView {
         }
     }
 
+    /// Whether the client has this line already, although it follows the cursor.
+    pub(super) fn has_aside(&self, line: &Stanza) -> bool {
+        aside_id(&self.room, line).is_some_and(|id| self.asides.contains(&digest(id, "")))
+    }
+
     /// The estimated size in the log.
     pub(crate) fn bytes(&self) -> usize {
         let occupants: usize = self.listed().iter().map(KnownOccupant::bytes).sum();
-        FIELD_BYTES + self.room.as_str().len() + self.own.bytes() + occupants
+        FIELD_BYTES + self.room.as_str().len() + self.own.bytes() + occupants + self.asides.len() * NUMBER_BYTES
     }
 }
 
 impl KnownOccupant {
     fn of(nick: &str, presence: &Presence) -> KnownOccupant {
         let named = items(presence).find_map(|item| item.attribute("affiliation"));
-        let affiliation = named.filter(|name| AFFILIATIONS.contains(name)).unwrap_or("none");
-        KnownOccupant { nick: nick.into(), affiliation: affiliation.into(), digest: presence_digest(presence), is_doubted: false }
+        let affiliation = named.filter(|name| AFFILIATIONS.contains(name)).unwrap_or(NO_AFFILIATION);
+
+        let address = items(presence).find_map(|item| item.attribute("jid")).filter(|_| affiliation != NO_AFFILIATION);
+        let address = address.and_then(|address| Jid::parse_lenient(address).ok());
+
+        KnownOccupant {
+            nick: nick.into(),
+            affiliation: affiliation.into(),
+            address: address.map(|address| address.to_bare()),
+            identity: identity_of(presence),
+            digest: presence_digest(presence),
+            is_doubted: false,
+        }
     }
 
     fn bytes(&self) -> usize {
-        OCCUPANT_BYTES + self.nick.len()
+        OCCUPANT_BYTES + self.nick.len() + self.address.as_ref().map_or(0, |address| address.as_str().len())
     }
 }
 
@@ -135,7 +174,14 @@ impl ViewChange {
             views.retain(|view| !is_same_room(&view.room, room));
         }
         if let ViewChange::Begin(own) = self {
-            views.push(RoomView { room: room.clone(), occupants: Some(Arc::default()), subject: None, own: own.clone() });
+            views.push(RoomView {
+                room: room.clone(),
+                occupants: Some(Arc::default()),
+                subject: None,
+                own: own.clone(),
+                asides: Vec::new(),
+                last_whisper: None,
+            });
         }
 
         let Some(view) = views.iter_mut().find(|view| is_same_room(&view.room, room)) else { return };
@@ -152,6 +198,9 @@ impl ViewChange {
             ViewChange::Unlist => view.occupants = None,
             ViewChange::Own(own) => view.own = own.clone(),
             ViewChange::Subject(subject) => view.subject = Some(*subject),
+            ViewChange::Aside(id) => view.asides.push(*id),
+            ViewChange::ForgetAsides => view.asides.clear(),
+            ViewChange::Whisper(time) => view.last_whisper = Some(*time),
         }
     }
 
@@ -161,7 +210,8 @@ impl ViewChange {
             ViewChange::Begin(own) | ViewChange::Own(own) => own.bytes(),
             ViewChange::Put(occupant) => occupant.bytes(),
             ViewChange::Remove(nick) => nick.len(),
-            ViewChange::End | ViewChange::Subject(_) | ViewChange::Doubt | ViewChange::RemoveDoubted | ViewChange::Unlist => {
+            ViewChange::Subject(_) | ViewChange::Aside(_) | ViewChange::Whisper(_) => FIELD_BYTES + NUMBER_BYTES,
+            ViewChange::End | ViewChange::Doubt | ViewChange::RemoveDoubted | ViewChange::Unlist | ViewChange::ForgetAsides => {
                 FIELD_BYTES
             }
         }
@@ -228,6 +278,9 @@ pub(super) fn note_shown(decision: &mut Decision, session: &Session, from: &Jid,
     let Some(state) = decision.state.get(session).and_then(|bound| bound.state.clone()) else { return };
     let Some(view) = state.view(from) else { return };
 
+    if let Some(change) = change_of_asides(&state, view, stanza) {
+        decision.change_view(session, from, change);
+    }
     if let Some(subject) = subject_digest(stanza).filter(|subject| view.subject != Some(*subject)) {
         return decision.change_view(session, from, ViewChange::Subject(subject));
     }
@@ -249,6 +302,17 @@ pub(super) fn note_shown(decision: &mut Decision, session: &Session, from: &Jid,
     }
 }
 
+fn change_of_asides(state: &SessionState, view: &RoomView, stanza: &Stanza) -> Option<ViewChange> {
+    let id = stanza_id(&view.room, stanza).filter(|_| is_line(stanza))?;
+    if is_surely_archived(stanza) {
+        return (!view.asides.is_empty()).then_some(ViewChange::ForgetAsides);
+    }
+
+    let is_new = aside_id(&view.room, stanza).is_some() && !view.has_aside(stanza);
+    let fits = view.asides.len() < ASIDES_MAX && state.has_room_for(NUMBER_BYTES);
+    (is_new && fits).then(|| ViewChange::Aside(digest(id, "")))
+}
+
 fn change_of_list(state: &SessionState, view: &RoomView, nick: &str, presence: &Presence) -> Option<ViewChange> {
     let count = view.occupants.as_ref()?.len();
     let known = view.occupant(nick);
@@ -257,7 +321,8 @@ fn change_of_list(state: &SessionState, view: &RoomView, nick: &str, presence: &
         PresenceKind::Unavailable => known.map(|known| ViewChange::Remove(known.nick.clone())),
         PresenceKind::Available => {
             let new = KnownOccupant::of(nick, presence);
-            let fits = known.is_some() || (count < OCCUPANTS_MAX && state.has_room_for(new.bytes()));
+            let growth = new.bytes().saturating_sub(known.map_or(0, KnownOccupant::bytes));
+            let fits = (known.is_some() || count < OCCUPANTS_MAX) && (growth == 0 || state.has_room_for(growth));
             if fits { (known != Some(&new)).then_some(ViewChange::Put(new)) } else { Some(ViewChange::Unlist) }
         }
         _ => None,
@@ -274,7 +339,18 @@ fn presence_digest(presence: &Presence) -> u64 {
     digest(Fragment::of(&lasting).as_str(), &Vec::from_iter(ranks).join(" "))
 }
 
-fn items(presence: &Presence) -> impl Iterator<Item = &Element> {
+/// By the real full JID, or else by the occupant id (XEP-0421).
+pub(super) fn identity_of(presence: &Presence) -> Option<u64> {
+    let jid = items(presence).find_map(|item| item.attribute("jid"));
+    let name = jid.or_else(|| occupant_id(presence)?.attribute("id"))?;
+    Some(digest(name, ""))
+}
+
+pub(super) fn occupant_id(presence: &Presence) -> Option<&Element> {
+    presence.payloads.iter().find(|payload| payload.is("occupant-id", ns::OCCUPANT_ID))
+}
+
+pub(super) fn items(presence: &Presence) -> impl Iterator<Item = &Element> {
     let marks = presence.payloads.iter().filter(|payload| payload.is("x", ns::MUC_USER));
     marks.flat_map(Element::children).filter(|child| child.is("item", ns::MUC_USER))
 }
@@ -283,5 +359,5 @@ fn items(presence: &Presence) -> impl Iterator<Item = &Element> {
 pub(super) fn subject_digest(stanza: &Stanza) -> Option<u64> {
     let Stanza::Message(message) = stanza else { return None };
     let subject = message.payloads.iter().find(|payload| payload.is("subject", ns::CLIENT))?;
-    (super::is_line(stanza) && message.is_subject()).then(|| digest(&subject.text(), ""))
+    (is_line(stanza) && message.is_subject()).then(|| digest(&subject.text(), ""))
 }

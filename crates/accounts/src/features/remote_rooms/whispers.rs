@@ -2,6 +2,7 @@
 
 use conclave_xmpp::{Element, Encoded, Jid, Message, MessageKind, Session, Stanza, ns};
 
+use super::ViewChange;
 use crate::features::carbons;
 use crate::features::messages::FiledMessage;
 use crate::remote::is_of_room;
@@ -22,6 +23,14 @@ pub(crate) fn marked(decision: &Decision, own: &Jid, peer: &Jid, stanza: &Stanza
     let mut marked = message.clone();
     marked.payloads.push(Element::new("x", ns::MUC_USER));
     Some(Stanza::Message(marked))
+}
+
+/// Follows a message to or from `peer`. No archive has private messages, so a gap brings a notice to those who exchange them.
+pub(crate) fn note_talk(decision: &mut Decision, session: &Session, peer: &Jid, message: &Message) {
+    let is_private = matches!(message.kind, MessageKind::Chat | MessageKind::Normal) && peer.resource().is_some();
+    if is_private && message.is_talk() && decision.view(session, peer).is_some() {
+        decision.change_view(session, peer, ViewChange::Whisper(decision.at.clock));
+    }
 }
 
 /// Sends carbons of a private message to the sessions that share the sender's nick (XEP-0280 §6.1). They get the answers too.

@@ -28,6 +28,7 @@ pub(super) fn encode(seat: &SeatAbroad) -> proto::SeatAbroad {
         cursor: seat.cursor.as_ref().map(encode_cursor),
         repair: seat.repair.as_deref().map(encode_repair),
         own_lines: seat.own_lines.iter().map(encode_own_line).collect(),
+        has_stale_list: seat.has_stale_list,
     }
 }
 
@@ -50,6 +51,7 @@ pub(super) fn decode(seat: proto::SeatAbroad) -> SeatAbroad {
         cursor: seat.cursor.map(|cursor| Cursor { id: cursor.id.map(Into::into), time: Timestamp(cursor.time_ms) }),
         repair: seat.repair.map(decode_repair).map(Box::new),
         own_lines: seat.own_lines.into_iter().map(decode_own_line).collect(),
+        has_stale_list: seat.has_stale_list,
     }
 }
 
@@ -99,6 +101,7 @@ fn encode_repair(repair: &Repair) -> proto::Repair {
         RepairStep::Discovery => proto::RepairStep::Discovery,
         RepairStep::Join => proto::RepairStep::Join,
         RepairStep::Pause => proto::RepairStep::Pause,
+        RepairStep::Members => proto::RepairStep::Members,
         RepairStep::Archive => proto::RepairStep::Archive,
     };
 
@@ -120,6 +123,10 @@ fn encode_repair(repair: &Repair) -> proto::Repair {
         has_seat: repair.has_seat,
         awaits_subject: repair.awaits_subject,
         has_whole_list: repair.has_whole_list,
+        has_relisted: repair.has_relisted,
+        is_bridge: repair.is_bridge,
+        has_read_subject: repair.has_read_subject,
+        lists: repair.lists,
     }
 }
 
@@ -131,6 +138,7 @@ fn decode_repair(repair: proto::Repair) -> Repair {
         proto::RepairStep::Discovery => RepairStep::Discovery,
         proto::RepairStep::Join => RepairStep::Join,
         proto::RepairStep::Pause => RepairStep::Pause,
+        proto::RepairStep::Members => RepairStep::Members,
         proto::RepairStep::Archive => RepairStep::Archive,
     };
 
@@ -152,5 +160,9 @@ fn decode_repair(repair: proto::Repair) -> Repair {
         has_seat: repair.has_seat,
         awaits_subject: repair.awaits_subject,
         has_whole_list: repair.has_whole_list,
+        has_relisted: repair.has_relisted,
+        is_bridge: repair.is_bridge,
+        has_read_subject: repair.has_read_subject,
+        lists: repair.lists,
     }
 }

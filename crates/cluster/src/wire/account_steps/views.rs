@@ -15,6 +15,8 @@ pub(super) fn encode(view: &RoomView) -> proto::RoomView {
         is_unlisted: view.occupants.is_none(),
         subject: view.subject,
         own: Some(encode_own(&view.own)),
+        asides: view.asides.clone(),
+        last_whisper_ms: view.last_whisper,
     }
 }
 
@@ -25,6 +27,8 @@ pub(super) fn decode(view: proto::RoomView) -> RoomView {
         occupants: (!view.is_unlisted).then(|| Arc::new(occupants)),
         subject: view.subject,
         own: view.own.map(decode_own).unwrap_or_default(),
+        asides: view.asides,
+        last_whisper: view.last_whisper_ms,
     }
 }
 
@@ -39,6 +43,9 @@ pub(super) fn encode_change(room: &BareJid, change: &ViewChange) -> proto::ViewC
         ViewChange::Doubt => Change::Doubt(proto::Nothing {}),
         ViewChange::RemoveDoubted => Change::RemoveDoubted(proto::Nothing {}),
         ViewChange::Unlist => Change::Unlist(proto::Nothing {}),
+        ViewChange::Aside(digest) => Change::Aside(*digest),
+        ViewChange::ForgetAsides => Change::ForgetAsides(proto::Nothing {}),
+        ViewChange::Whisper(time) => Change::WhisperMs(*time),
     };
     proto::ViewChange { room: room.to_string(), change: Some(change) }
 }
@@ -54,21 +61,31 @@ pub(super) fn decode_change(proto::ViewChange { room, change }: proto::ViewChang
         Change::Doubt(_) => ViewChange::Doubt,
         Change::RemoveDoubted(_) => ViewChange::RemoveDoubted,
         Change::Unlist(_) => ViewChange::Unlist,
+        Change::Aside(digest) => ViewChange::Aside(digest),
+        Change::ForgetAsides(_) => ViewChange::ForgetAsides,
+        Change::WhisperMs(time) => ViewChange::Whisper(time),
     };
     Ok(SeatChange::View(BareJid::from_stored(&room), change))
 }
 
-fn encode_occupant(KnownOccupant { nick, affiliation, digest, is_doubted }: &KnownOccupant) -> proto::KnownOccupant {
+fn encode_occupant(
+    KnownOccupant { nick, affiliation, address, identity, digest, is_doubted }: &KnownOccupant,
+) -> proto::KnownOccupant {
     proto::KnownOccupant {
         nick: nick.to_string(),
         affiliation: affiliation.to_string(),
+        address: address.as_ref().map(BareJid::to_string),
+        identity: *identity,
         digest: *digest,
         is_doubted: *is_doubted,
     }
 }
 
-fn decode_occupant(proto::KnownOccupant { nick, affiliation, digest, is_doubted }: proto::KnownOccupant) -> KnownOccupant {
-    KnownOccupant { nick: nick.into(), affiliation: affiliation.into(), digest, is_doubted }
+fn decode_occupant(
+    proto::KnownOccupant { nick, affiliation, address, identity, digest, is_doubted }: proto::KnownOccupant,
+) -> KnownOccupant {
+    let address = address.as_deref().map(BareJid::from_stored);
+    KnownOccupant { nick: nick.into(), affiliation: affiliation.into(), address, identity, digest, is_doubted }
 }
 
 fn encode_own(own: &OwnPresence) -> proto::OwnPresence {

@@ -171,6 +171,7 @@ fn seat(d: &mut Dice) -> SeatAbroad {
         cursor: d.some(|d| Cursor { id: d.some(Dice::text), time: Timestamp(d.number()) }),
         repair: d.some(repair).map(Box::new),
         own_lines: Vec::from_iter(d.some(own_line)),
+        has_stale_list: d.flag(),
     }
 }
 
@@ -179,10 +180,10 @@ fn own_line(d: &mut Dice) -> OwnLine {
 }
 
 fn repair(d: &mut Dice) -> Repair {
-    use RepairStep::{Archive, Discovery, Features, Join, Pause, Ping, Waiting};
+    use RepairStep::{Archive, Discovery, Features, Join, Members, Pause, Ping, Waiting};
 
     Repair {
-        step: d.pick([Waiting, Ping, Features, Discovery, Join, Pause, Archive]),
+        step: d.pick([Waiting, Ping, Features, Discovery, Join, Pause, Members, Archive]),
         epoch: d.number(),
         request: d.number(),
         began: d.number(),
@@ -199,6 +200,10 @@ fn repair(d: &mut Dice) -> Repair {
         has_seat: d.flag(),
         awaits_subject: d.flag(),
         has_whole_list: d.flag(),
+        has_relisted: d.flag(),
+        is_bridge: d.flag(),
+        has_read_subject: d.flag(),
+        lists: d.number() as u32,
     }
 }
 
@@ -207,7 +212,14 @@ fn held_line(d: &mut Dice) -> HeldLine {
 }
 
 fn known_occupant(d: &mut Dice) -> KnownOccupant {
-    KnownOccupant { nick: d.text(), affiliation: d.text(), digest: d.number(), is_doubted: d.flag() }
+    KnownOccupant {
+        nick: d.text(),
+        affiliation: d.text(),
+        address: d.some(Dice::bare),
+        identity: d.some(Dice::number),
+        digest: d.number(),
+        is_doubted: d.flag(),
+    }
 }
 
 fn own_presence(d: &mut Dice) -> OwnPresence {
@@ -216,17 +228,28 @@ fn own_presence(d: &mut Dice) -> OwnPresence {
 
 fn view(d: &mut Dice) -> RoomView {
     let occupants = d.some(|d| d.list(known_occupant).into());
-    RoomView { room: d.bare(), occupants, subject: d.some(Dice::number), own: own_presence(d) }
+    RoomView {
+        room: d.bare(),
+        occupants,
+        subject: d.some(Dice::number),
+        own: own_presence(d),
+        asides: d.list(Dice::number),
+        last_whisper: d.some(Dice::number),
+    }
 }
 
 fn view_change(d: &mut Dice) -> ViewChange {
-    match d.below(6) {
+    match d.below(8) {
         0 => ViewChange::Begin(own_presence(d)),
         1 => ViewChange::Own(own_presence(d)),
         2 => ViewChange::Subject(d.number()),
         3 => ViewChange::Put(known_occupant(d)),
         4 => ViewChange::Remove(d.text()),
-        _ => d.pick([ViewChange::End, ViewChange::Doubt, ViewChange::RemoveDoubted, ViewChange::Unlist]),
+        5 => ViewChange::Aside(d.number()),
+        6 => ViewChange::Whisper(d.number()),
+        _ => {
+            d.pick([ViewChange::End, ViewChange::Doubt, ViewChange::RemoveDoubted, ViewChange::Unlist, ViewChange::ForgetAsides])
+        }
     }
 }
 

@@ -1,15 +1,12 @@
 //! The notice of a gap in a remote room, at the last feature level without repairs. Ann is in `den@far`.
 
-use std::sync::Arc;
-
 use conclave_accounts::features::remote_rooms::Gap;
 use conclave_accounts::{Content, RemoteStanza, remote};
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_muc::OwnDomains;
 use conclave_xmpp::{BareJid, Feature, ns};
 
 use super::stanzas::{between, has, set};
-use super::world::{World, after_each_step};
+use super::world::{World, after_each_step, federating};
 
 const ANN: &str = "ann/1";
 const SEAT: &str = "den@far/Ann";
@@ -22,20 +19,6 @@ fn join(seat: &str) -> String {
 
 fn own_presence(seat: &str, kind: &str) -> String {
     format!("<presence from='{seat}' to='ann@o/1' {kind}><x xmlns='{}'><status code='110'/></x></presence>", ns::MUC_USER)
-}
-
-pub(super) fn federating() -> World {
-    let mut world = World::with(&[ANN]);
-    let domains = OwnDomains {
-        accounts: BareJid::from_stored("o"),
-        rooms: BareJid::from_stored("rooms"),
-        more_rooms: Vec::new(),
-        has_accounts: true,
-        has_gateway: true,
-    };
-    Arc::make_mut(&mut world.context.service).domains = domains;
-    world.crash(0);
-    world
 }
 
 fn without_repairs() -> World {

@@ -1,8 +1,10 @@
 //! The repair of a seat in a remote room after a gap. Ann is in `den@far`, and never rejoins by herself.
 
+mod any_room;
 mod far_room;
 mod own_lines;
 mod scene;
+mod sight;
 mod whole_rooms;
 
 use conclave_accounts::features::remote_rooms::{Gap, SeatCounts, mark_gapless};
@@ -10,10 +12,9 @@ use conclave_accounts::{RemoteStanza, remote};
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_xmpp::{Feature, ns};
 
-use super::remote_rooms::federating;
 use super::stanzas::{between, has, lacks, set};
-use super::world::World;
-use far_room::{FarRoom, ROOM, Reach, SEAT, own_presence};
+use super::world::{World, federating};
+use far_room::{FarRoom, Habits, ROOM, Reach, SEAT, own_presence};
 use scene::{ANN, Scene};
 
 const UNAVAILABLE: &str = "type='unavailable'";
@@ -52,7 +53,7 @@ fn each_answer_of_the_room_has_its_outcome() {
         ),
         case("banned", |room| (room.is_seated, room.bans_ann) = (false, true), "ping discovery join leave", "0 1 333"),
         case("locked", |room| (room.is_seated, room.password) = (false, Some("new")), "ping discovery join leave", "0 1 333"),
-        case("locked and seated", |room| room.password = Some("new"), "ping discovery join page", "0 1 2 3 4 5"),
+        case("locked and seated", |room| room.password = Some("new"), "ping discovery join page", "0 1 2 3 4 stale 5"),
         case("destroyed", |room| (room.is_seated, room.is_destroyed) = (false, true), "ping discovery leave", "0 1 333"),
         case("made again", |room| (room.is_seated, room.is_doomed) = (false, true), "ping discovery join leave", "0 1 333"),
     ];
@@ -167,6 +168,21 @@ fn a_removal_for_bounces_is_repaired_and_a_kick_is_not() {
 }
 
 #[test]
+fn a_removal_that_names_an_error_is_repaired_unless_a_moderator_has_ordered_it() {
+    let cases = [("service-unavailable", "", "0"), ("service-unavailable", "<status code='307'/>", "out"), ("gone", "", "out")];
+    for (word, code, story) in cases {
+        let mut scene =
+            Scene::seated_in(FarRoom { habits: Habits { omits_333: true, ..Habits::default() }, ..FarRoom::default() });
+        scene.room.remove_for_bounce();
+        scene.room.stream[0] = scene.room.stream[0].replace("service-unavailable", word).replace("</x>", &format!("{code}</x>"));
+        scene.talk(1);
+        scene.run();
+
+        assert_eq!(scene.story(), story, "{word} {code}");
+    }
+}
+
+#[test]
 fn a_room_that_removes_the_seat_again_and_again_has_the_last_word() {
     let mut scene = seated();
     for _ in 0..20 {
@@ -226,6 +242,43 @@ fn a_room_that_talks_but_never_answers_is_heard_again() {
 
         assert_eq!(scene.story(), "0 1 missing 3 4 5 6 7 8 9 10", "{reach:?}");
     }
+}
+
+#[test]
+fn a_line_waits_for_a_silent_room_for_about_a_minute_and_the_repair_goes_on() {
+    for reach in [Reach::Bounces, Reach::Ignores] {
+        let mut scene = seated();
+        scene.lose(1);
+        scene.room.reach = reach;
+        scene.talk(1);
+
+        scene.wait(55);
+        assert_eq!(scene.story(), "0 1 unreachable", "{reach:?}");
+        scene.wait(15);
+        assert_eq!(scene.story(), "0 1 unreachable missing 3", "{reach:?}");
+
+        scene.room.is_seated = false;
+        scene.talk(1);
+        scene.room.reach = Reach::Answers;
+        scene.wait(30);
+        assert_eq!(scene.story(), "0 1 unreachable missing 3 4", "{reach:?}");
+        assert!(scene.room.is_seated && !scene.is_repairing());
+    }
+}
+
+#[test]
+fn a_bridge_that_loses_the_seat_just_before_the_join_brings_the_notice() {
+    let habits = Habits { archives_only_while_seated: true, ..Habits::default() };
+    let mut scene = Scene::seated_in(FarRoom { habits, is_bridge: true, ..FarRoom::default() });
+    scene.lose(0);
+    scene.await_request("discovery");
+    scene.pass(1);
+
+    scene.room.is_seated = false;
+    scene.talk(1);
+    scene.break_stream();
+    scene.run();
+    assert_eq!(scene.story(), "0 1 missing");
 }
 
 #[test]
@@ -412,7 +465,7 @@ fn the_notice_stands_in_the_only_gap_although_held_lines_were_dropped() {
     let numbers = |text: &str| -> Vec<usize> { text.split(' ').map(|number| number.parse().unwrap()).collect() };
     let after = numbers(after);
     assert_eq!(numbers(before), Vec::from_iter(0..502));
-    assert_eq!(after, Vec::from_iter(after[0]..scene.room.bodies().len()));
+    assert_eq!(after, Vec::from_iter(after[0]..scene.room.bodies.len()));
 }
 
 #[test]

@@ -1,8 +1,10 @@
 //! A room of another server, which answers as Prosody does unless a test changes it.
 
-use std::collections::{BTreeMap, VecDeque};
+mod archive;
 
-use conclave_xmpp::{Element, Iq, Message, Presence, PresenceKind, Stanza, Timestamp, ns};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use conclave_xmpp::{Element, Iq, Message, MessageKind, Presence, PresenceKind, Stanza, Timestamp, ns};
 
 pub const ROOM: &str = "den@far";
 pub const SEAT: &str = "den@far/Ann";
@@ -32,6 +34,20 @@ pub struct Habits {
     pub write_ms: u64,
     /// MongooseIM answers the join of an occupant with the own presence alone.
     pub lists_only_once: bool,
+    /// ejabberd begins with its oldest line if it does not know the id in `after`.
+    pub ignores_unknown_id: bool,
+    /// ejabberd and MongooseIM remove an occupant after a bounce with a text, and without status 333.
+    pub omits_333: bool,
+    /// ejabberd sends the subject of a join without a delay.
+    pub omits_subject_delay: bool,
+    /// biboumi hears nothing while it has no occupant.
+    pub archives_only_while_seated: bool,
+    /// Whether a new subject gets an id, and a place in the archive.
+    pub archives_subjects: bool,
+    /// Whether the archive's stamps have milliseconds.
+    pub has_exact_stamps: bool,
+    /// Whether a member may read the lists of affiliations.
+    pub shows_members: bool,
     /// Conclave gives the subject of a join the id of the last line before it was set.
     pub names_subject: bool,
     /// The most lines of a page, if that is less than a query asks for.
@@ -40,19 +56,26 @@ pub struct Habits {
     pub clock_ms: i64,
 }
 
-/// What an occupant sees of a room, apart from its lines.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Sight {
-    /// The status text of each other occupant, by nick.
-    pub others: BTreeMap<String, String>,
-    pub subject: String,
-    pub nick: String,
+/// Another occupant. Each is a member until it is banned.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Other {
+    /// The bare JID.
+    pub address: String,
+    pub status: String,
 }
 
 #[derive(Default)]
 pub struct FarRoom {
     pub habits: Habits,
-    pub sight: Sight,
+    /// By nick.
+    pub others: BTreeMap<String, Other>,
+    /// Everybody who has ever joined, and is not banned.
+    pub members: BTreeSet<String>,
+    pub joins: usize,
+    pub subject: String,
+    /// Ann's.
+    pub nick: String,
+    pub lacks_voice: bool,
     pub now: Timestamp,
     /// The newest line when the subject was set.
     pub subject_after: usize,
@@ -76,18 +99,23 @@ pub struct FarRoom {
     pub forgery: Option<Forgery>,
     /// The stanzas on their way to Ann.
     pub stream: VecDeque<String>,
+    /// All stanzas of a twin of Ann, who never loses her seat or her stream. `None` until Ann's first join.
+    pub unbroken: Option<Vec<String>>,
     /// A word for each stanza that Ann's server has sent.
     pub requests: Vec<&'static str>,
+    /// With the reactions, and the subjects that have an id.
     pub lines: Vec<Line>,
+    pub bodies: Vec<String>,
 }
 
 pub struct Line {
+    id: String,
     nick: &'static str,
-    body: String,
-    /// In whole seconds.
+    /// As XML.
+    content: String,
     time: Timestamp,
-    /// When the archive has it.
-    written: Timestamp,
+    /// When the archive has it; `None` if it never will.
+    written: Option<Timestamp>,
 }
 
 pub fn own_presence(attributes: &str, codes: &[u16]) -> String {
@@ -95,13 +123,13 @@ pub fn own_presence(attributes: &str, codes: &[u16]) -> String {
     format!("<presence from='{SEAT}' {TO} {attributes}><x xmlns='{}'>{codes}</x></presence>", ns::MUC_USER)
 }
 
-/// `None` stands for a leave.
-fn presence_of(nick: &str, status: Option<&str>) -> String {
-    let item = format!("<x xmlns='{}'><item affiliation='member' jid='{nick}@far/1'/></x>", ns::MUC_USER);
-    match status {
-        Some(status) => format!("<presence from='{ROOM}/{nick}' {TO}><status>{status}</status>{item}</presence>"),
-        None => format!("<presence from='{ROOM}/{nick}' {TO} type='unavailable'>{item}</presence>"),
-    }
+fn presence_of(nick: &str, Other { address, status }: &Other) -> String {
+    let item = format!("<x xmlns='{}'><item affiliation='member' jid='{address}/1'/></x>", ns::MUC_USER);
+    format!("<presence from='{ROOM}/{nick}' {TO}><status>{status}</status>{item}</presence>")
+}
+
+fn leave_of(nick: &str, details: &str) -> String {
+    format!("<presence from='{ROOM}/{nick}' {TO} type='unavailable'><x xmlns='{}'>{details}</x></presence>", ns::MUC_USER)
 }
 
 fn stanza_id(id: impl std::fmt::Display) -> String {
@@ -117,36 +145,106 @@ fn nick_in(request: &Stanza) -> &str {
     request.head().to.as_ref().unwrap().resource().unwrap()
 }
 
-fn text_at(query: &Element, path: [(&str, &str); 2]) -> Option<String> {
-    path.iter().try_fold(query, |parent, (name, namespace)| parent.child(name, namespace)).map(Element::text)
-}
-
 impl FarRoom {
-    pub fn bodies(&self) -> Vec<String> {
-        self.lines.iter().map(|line| line.body.clone()).collect()
-    }
-
+    /// The line's id is its number.
     pub fn say(&mut self, nick: &'static str, body: String, now: Timestamp) {
-        let time = Timestamp(now.0.saturating_add_signed(self.habits.clock_ms) / 1000 * 1000);
-        self.lines.push(Line { nick, body, time, written: now.plus(self.habits.write_ms) });
-        self.broadcast(self.live(self.lines.len() - 1));
+        self.post(self.bodies.len().to_string(), nick, format!("<body>{body}</body>"), now);
+        self.bodies.push(body);
     }
 
-    /// Another occupant joins, changes its presence, or with `None` leaves.
-    pub fn show(&mut self, nick: &str, status: Option<&str>) {
-        let former = match status {
-            Some(status) => self.sight.others.insert(nick.to_owned(), status.to_owned()),
-            None => self.sight.others.remove(nick),
-        };
-        if former.as_deref() != status {
-            self.broadcast(presence_of(nick, status));
-        }
+    pub fn react(&mut self) {
+        let reactions =
+            format!("<reactions xmlns='{}' id='0'><reaction>{}</reaction></reactions>", ns::REACTIONS, self.lines.len());
+        self.post(format!("aside{}", self.lines.len()), "Puck", reactions, self.now);
     }
 
     pub fn set_subject(&mut self, subject: &str) {
-        self.sight.subject = subject.to_owned();
-        self.subject_after = self.lines.len().saturating_sub(1);
-        self.broadcast(format!("<message from='{ROOM}/Puck' {TO} type='groupchat'><subject>{subject}</subject></message>"));
+        self.subject = subject.to_owned();
+        self.subject_after = self.bodies.len().saturating_sub(1);
+
+        let content = format!("<subject>{subject}</subject>");
+        if self.habits.archives_subjects {
+            self.post(format!("aside{}", self.lines.len()), "Puck", content, self.now);
+        } else {
+            self.broadcast(format!("<message from='{ROOM}/Puck' {TO} type='groupchat'>{content}</message>"));
+        }
+    }
+
+    fn post(&mut self, id: String, nick: &'static str, content: String, now: Timestamp) {
+        let precision_ms = if self.habits.has_exact_stamps { 1 } else { 1000 };
+        let time = Timestamp(now.0.saturating_add_signed(self.habits.clock_ms) / precision_ms * precision_ms);
+
+        let is_heard = self.is_seated || !self.habits.archives_only_while_seated;
+        let written = is_heard.then(|| now.plus(self.habits.write_ms));
+
+        self.lines.push(Line { id, nick, content, time, written });
+        self.broadcast(self.live(self.lines.len() - 1));
+    }
+
+    /// Another occupant joins, or changes its presence.
+    pub fn show(&mut self, nick: &str, status: &str) {
+        let address = self.others.get(nick).map(|other| other.address.clone()).unwrap_or_else(|| {
+            self.joins += 1;
+            format!("person{}@far", self.joins)
+        });
+        self.members.insert(address.clone());
+
+        let other = Other { address, status: status.to_owned() };
+        if self.others.insert(nick.to_owned(), other.clone()).as_ref() != Some(&other) {
+            self.broadcast(presence_of(nick, &other));
+        }
+    }
+
+    pub fn leave(&mut self, nick: &str) {
+        if let Some(Other { address, .. }) = self.others.remove(nick) {
+            self.broadcast(leave_of(nick, &format!("<item affiliation='member' jid='{address}/1'/>")));
+        }
+    }
+
+    pub fn ban(&mut self, nick: &str) {
+        if let Some(Other { address, .. }) = self.others.remove(nick) {
+            self.members.remove(&address);
+            self.broadcast(leave_of(nick, &format!("<item affiliation='outcast' jid='{address}/1'/><status code='301'/>")));
+        }
+    }
+
+    /// Nothing happens unless `old` is in use, and `new` is free.
+    pub fn rename(&mut self, old: &str, new: &str) {
+        let Some(other) = self.others.get(old).filter(|_| !self.others.contains_key(new)).cloned() else { return };
+        self.others.remove(old);
+        self.others.insert(new.to_owned(), other.clone());
+
+        let item = format!("<item affiliation='member' jid='{}/1' nick='{new}'/>", other.address);
+        self.broadcast(leave_of(old, &format!("{item}<status code='303'/>")));
+        self.broadcast(presence_of(new, &other));
+    }
+
+    pub fn set_voice(&mut self, has_voice: bool) {
+        self.lacks_voice = !has_voice;
+        self.broadcast(self.presence_of_ann(&[]));
+    }
+
+    pub fn whisper(&mut self, body: &str) {
+        self.broadcast(format!("<message from='{ROOM}/Puck' {TO} type='chat'><body>{body}</body></message>"));
+    }
+
+    /// The room takes Ann's seat, because a stanza for her has bounced.
+    pub fn remove_for_bounce(&mut self) {
+        let removal = if self.habits.omits_333 {
+            let text = format!("<status>{} hat einen Fehler (service-unavailable) gesendet</status>", self.nick);
+            leave_of(&self.nick, "<status code='110'/>").replace("</presence>", &format!("{text}</presence>"))
+        } else {
+            leave_of(&self.nick, "<status code='110'/><status code='333'/>")
+        };
+
+        if std::mem::take(&mut self.is_seated) {
+            self.stream.push_back(removal);
+        }
+    }
+
+    fn presence_of_ann(&self, codes: &[u16]) -> String {
+        let item = format!("<item role='{}'/></x>", if self.lacks_voice { "visitor" } else { "participant" });
+        own_presence("", codes).replace(SEAT, &format!("{ROOM}/{}", self.nick)).replace("</x>", &item)
     }
 
     pub fn show_typing(&mut self) {
@@ -156,16 +254,18 @@ impl FarRoom {
     }
 
     fn broadcast(&mut self, stanza: String) {
+        if let Some(unbroken) = &mut self.unbroken {
+            unbroken.push(stanza.clone());
+        }
         if self.is_seated {
             self.stream.push_back(stanza);
         }
     }
 
-    pub fn live(&self, number: usize) -> String {
-        let Line { nick, body, .. } = &self.lines[number];
-        let id = stanza_id(number);
-        let id = if self.lacks_archive { "" } else { &id };
-        format!("<message from='{ROOM}/{nick}' {TO} type='groupchat'><body>{body}</body>{id}</message>")
+    pub fn live(&self, place: usize) -> String {
+        let Line { id, nick, content, .. } = &self.lines[place];
+        let id = if self.lacks_archive { String::new() } else { stanza_id(id) };
+        format!("<message from='{ROOM}/{nick}' {TO} type='groupchat'>{content}{id}</message>")
     }
 
     pub fn take(&mut self, stanza: &Stanza) {
@@ -176,6 +276,8 @@ impl FarRoom {
             Stanza::Iq(iq) if !iq.is_request() => "pong",
             Stanza::Iq(iq) if iq.payload().unwrap().is("ping", ns::PING) => "ping",
             Stanza::Iq(iq) if iq.payload().unwrap().is("query", ns::MAM) => "page",
+            Stanza::Iq(iq) if iq.payload().unwrap().is("query", ns::MUC_ADMIN) => "members",
+            Stanza::Message(message) if message.kind == MessageKind::Chat => "whisper",
             Stanza::Message(_) => "line",
             _ => "discovery",
         };
@@ -194,6 +296,7 @@ impl FarRoom {
             (Reach::Answers, Stanza::Message(_)) if !self.is_seated || self.refuses_lines => {
                 self.refuse(stanza, "not-acceptable")
             }
+            (Reach::Answers, Stanza::Message(_)) if word == "whisper" => {}
             (Reach::Answers, Stanza::Message(line)) => self.reflect(line),
         }
     }
@@ -217,45 +320,60 @@ impl FarRoom {
             return self.refuse(stanza, "not-authorized");
         }
 
-        if self.sight.others.contains_key(nick_in(stanza)) {
+        if self.others.contains_key(nick_in(stanza)) {
             return self.refuse(stanza, "conflict");
         }
 
+        let start = self.stream.len();
         let lists = !(self.is_seated && self.habits.lists_only_once);
         if lists {
-            self.stream.extend(self.sight.others.iter().map(|(nick, status)| presence_of(nick, Some(status))));
+            self.stream.extend(self.others.iter().map(|(nick, other)| presence_of(nick, other)));
         }
 
-        if !std::mem::replace(&mut self.is_seated, true) {
-            self.sight.nick = nick_in(stanza).to_owned();
+        // Only the twin gets status 303 for the nick of a new seat.
+        if !self.is_seated {
+            self.rename_ann(nick_in(stanza));
         }
+        self.is_seated = true;
         self.follow(stanza, join);
 
         if lists {
-            let id = if self.habits.names_subject { stanza_id(self.subject_after) } else { String::new() };
-            let delay = format!("<delay xmlns='{}' stamp='{}'/>", ns::DELAY, self.now);
-            let subject = format!("<subject>{}</subject>{delay}{id}", self.sight.subject);
-            self.stream.push_back(format!("<message from='{ROOM}' {TO} type='groupchat'>{subject}</message>"));
+            self.stream.push_back(self.subject_of_join());
         }
+        if self.unbroken.is_none() {
+            self.unbroken = Some(self.stream.range(start..).cloned().collect());
+        }
+    }
+
+    fn subject_of_join(&self) -> String {
+        let mut content = format!("<subject>{}</subject>", self.subject);
+        if !self.habits.omits_subject_delay {
+            content += &format!("<delay xmlns='{}' stamp='{}'/>", ns::DELAY, self.now);
+        }
+        if self.habits.names_subject {
+            content += &stanza_id(self.subject_after);
+        }
+        format!("<message from='{ROOM}' {TO} type='groupchat'>{content}</message>")
     }
 
     /// Takes a presence of Ann, who has a seat.
     fn follow(&mut self, stanza: &Stanza, presence: &Presence) {
         let nick = nick_in(stanza);
-        if self.sight.others.contains_key(nick) {
+        if self.others.contains_key(nick) {
             return self.refuse(stanza, "conflict");
         }
-
-        let under = |nick: &str, presence: String| presence.replace(SEAT, &format!("{ROOM}/{nick}"));
-        if nick != self.sight.nick {
-            let item = format!("<item nick='{nick}'/></x>");
-            self.stream.push_back(under(&self.sight.nick, own_presence("type='unavailable'", &[303]).replace("</x>", &item)));
-            self.sight.nick = nick.to_owned();
-        }
+        self.rename_ann(nick);
 
         let status = presence.payloads.iter().find(|payload| payload.is("status", ns::CLIENT));
         self.status = status.map(Element::text).unwrap_or_default();
-        self.stream.push_back(under(nick, own_presence("", if self.is_destroyed { &[201] } else { &[] })));
+        self.broadcast(self.presence_of_ann(if self.is_destroyed { &[201] } else { &[] }));
+    }
+
+    fn rename_ann(&mut self, new: &str) {
+        let old = std::mem::replace(&mut self.nick, new.to_owned());
+        if old != new {
+            self.broadcast(leave_of(&old, &format!("<item nick='{new}'/><status code='110'/><status code='303'/>")));
+        }
     }
 
     fn answer(&mut self, stanza: &Stanza, iq: &Iq, word: &str) {
@@ -264,7 +382,7 @@ impl FarRoom {
             "ping" if !self.is_seated => {
                 self.refuse(stanza, if self.is_bridge { "remote-server-not-found" } else { "not-acceptable" })
             }
-            "ping" if nick_in(stanza) != self.sight.nick => self.refuse(stanza, "item-not-found"),
+            "ping" if nick_in(stanza) != self.nick => self.refuse(stanza, "item-not-found"),
             "ping" if self.relays_pings => {
                 self.reply(stanza, "get", &format!("<ping xmlns='{}'/>", ns::PING));
             }
@@ -277,55 +395,21 @@ impl FarRoom {
                 self.reply(stanza, "result", &info);
                 self.is_destroyed = self.is_doomed;
             }
+            "members" => self.give_members(stanza, iq.payload().unwrap()),
             _ if self.lacks_archive => self.reply(stanza, "result", &format!("<fin xmlns='{}' complete='true'/>", ns::MAM)),
             _ => self.give_page(stanza, iq.payload().unwrap()),
         }
     }
 
-    fn give_page(&mut self, stanza: &Stanza, query: &Element) {
-        let max: usize = text_at(query, [("set", ns::RSM), ("max", ns::RSM)]).unwrap().parse().unwrap();
-        let first = match text_at(query, [("set", ns::RSM), ("after", ns::RSM)]) {
-            Some(after) if !after.parse::<usize>().is_ok_and(|after| after >= self.expired) => {
-                return self.refuse(stanza, "item-not-found");
-            }
-            Some(after) => after.parse::<usize>().unwrap() + 1,
-            None => {
-                let start = query.child("x", ns::DATA).unwrap().children().last().unwrap().child("value", ns::DATA).unwrap();
-                let start = Timestamp::parse(&start.text()).unwrap().0 / 1000 * 1000;
-                self.lines.partition_point(|line| line.time.0 < start).max(self.expired)
-            }
-        };
-
-        let written = self.lines.partition_point(|line| line.written <= self.now);
-        let page = first..written.min(first + self.habits.page_max.unwrap_or(max));
-        for number in page.clone() {
-            let result = self.result(query.attribute("queryid").unwrap(), number);
-            self.stream.push_back(self.forgery.map_or(result.clone(), |forge| forge(result)));
+    fn give_members(&mut self, stanza: &Stanza, query: &Element) {
+        if !self.habits.shows_members {
+            return self.refuse(stanza, "forbidden");
         }
 
-        let last = page.clone().last().map(|last| format!("<last>{last}</last>")).unwrap_or_default();
-        let is_complete = page.end >= written;
-        let fin = format!("<fin xmlns='{}' complete='{is_complete}'><set xmlns='{}'>{last}</set></fin>", ns::MAM, ns::RSM);
-        self.reply(stanza, "result", &fin);
-    }
-
-    fn result(&self, query: &str, number: usize) -> String {
-        let Line { nick, body, time, .. } = &self.lines[number];
-        let (name, id) = if self.habits.numbers_results {
-            (format!("row{number}"), stanza_id(number))
-        } else {
-            (number.to_string(), String::new())
-        };
-        let real_jid = format!("<x xmlns='{}'><item jid='puck@far/wood'/></x>", ns::MUC_USER);
-        let message = format!("<message xmlns='{}' from='{ROOM}/{nick}' type='groupchat'>", ns::CLIENT);
-
-        let forwarded =
-            format!("<delay xmlns='{}' stamp='{time}'/>{message}<body>{body}</body>{id}{real_jid}</message>", ns::DELAY);
-        let forwarded = format!("<forwarded xmlns='{}'>{forwarded}</forwarded>", ns::FORWARD);
-        format!(
-            "<message from='{ROOM}' {TO}><result xmlns='{}' queryid='{query}' id='{name}'>{forwarded}</result></message>",
-            ns::MAM
-        )
+        let is_for_members = query.child("item", ns::MUC_ADMIN).unwrap().attribute("affiliation") == Some("member");
+        let holders = self.members.iter().filter(|_| is_for_members);
+        let items: String = holders.map(|address| format!("<item affiliation='member' jid='{address}'/>")).collect();
+        self.reply(stanza, "result", &format!("<query xmlns='{}'>{items}</query>", ns::MUC_ADMIN));
     }
 
     fn refuse(&mut self, request: &Stanza, condition: &str) {

@@ -25,7 +25,7 @@ fn lines_that_the_room_refuses_before_the_new_join_are_sent_again_in_order() {
         scene.type_line(5);
         scene.run();
 
-        assert_eq!(scene.room.bodies().len(), 6, "{:?}", scene.room.requests);
+        assert_eq!(scene.room.bodies.len(), 6, "{:?}", scene.room.requests);
         scene.assert_whole();
         assert!(!scene.keeps_own_lines());
     }

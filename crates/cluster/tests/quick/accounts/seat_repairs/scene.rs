@@ -3,12 +3,12 @@
 use conclave_accounts::features::remote_rooms::{Gap, RepairStep};
 use conclave_accounts::{Content, RemoteStanza, remote};
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_xmpp::{Element, Stanza, ns, stanza_text};
+use conclave_xmpp::{Stanza, ns};
 
-use super::far_room::{FarRoom, ROOM, SEAT, Sight};
-use crate::accounts::remote_rooms::federating;
+use super::far_room::{FarRoom, ROOM, SEAT};
+use super::sight::Sight;
 use crate::accounts::stanzas::bodies;
-use crate::accounts::world::World;
+use crate::accounts::world::{World, federating};
 
 pub const ANN: &str = "ann/1";
 
@@ -53,6 +53,11 @@ impl Scene {
             .send(ANN, &format!("<message to='{ROOM}' type='groupchat' id='own{number}'><body>line {number}</body></message>"));
     }
 
+    pub fn ask_for_nick(&mut self, nick: &str) {
+        self.world.send(ANN, &format!("<presence to='{ROOM}/{nick}'><status>as {nick}</status></presence>"));
+        self.world.settle();
+    }
+
     pub fn keeps_own_lines(&self) -> bool {
         self.keeps(|_| true)
     }
@@ -73,7 +78,7 @@ impl Scene {
     }
 
     pub fn say(&mut self, nick: &'static str, padding: &str) {
-        let body = format!("line {}{padding}", self.room.bodies().len());
+        let body = format!("line {}{padding}", self.room.bodies.len());
         self.room.say(nick, body, self.world.context.now);
     }
 
@@ -186,9 +191,11 @@ impl Scene {
     pub fn story(&mut self) -> String {
         let word = |stanza: &str| match bodies(stanza).pop() {
             Some(body) if body.contains("may be missing") => Some("missing".to_owned()),
+            Some(body) if body.contains("private message") => Some("private".to_owned()),
+            Some(body) if body.contains("out of date") => Some("stale".to_owned()),
             Some(body) if body.contains("cannot be reached") => Some("unreachable".to_owned()),
             Some(body) => Some(body.trim_start_matches("line ").trim_end_matches('.').to_owned()),
-            None if stanza.contains("<subject") || stanza.contains("<composing") || stanza.contains("'303'") => None,
+            None if ["<subject", "<composing", "<reactions", "'303'"].iter().any(|part| stanza.contains(part)) => None,
             None if stanza.starts_with("<presence") && !stanza.contains("'110'") && !stanza.contains("error") => None,
             None if stanza.contains("type='unavailable'") => Some(if stanza.contains("333") { "333" } else { "out" }.to_owned()),
             None => (!stanza.starts_with("<presence") || stanza.contains("error")).then(|| stanza.to_owned()),
@@ -198,30 +205,25 @@ impl Scene {
 
     /// The room as Ann's client shows it.
     pub fn sight(&mut self) -> Sight {
-        let mut sight = Sight::default();
-        for text in (self.welcome.clone() + &self.heard()).lines() {
-            let stanza = stanza_text::element(text.as_bytes()).unwrap();
-            let nick = stanza.attribute("from").unwrap().split_once('/').unwrap_or_default().1.to_owned();
-            let text_of = |name| stanza.child(name, ns::CLIENT).map(Element::text);
+        let heard = self.heard();
+        Sight::of(self.welcome.lines().chain(heard.lines()))
+    }
 
-            match (stanza.name(), stanza.attribute("type"), text.contains("'110'")) {
-                ("presence", None, true) => {
-                    assert!(sight.nick.is_empty() || sight.nick == nick, "{} becomes {nick} without status 303", sight.nick);
-                    sight.nick = nick;
-                }
-                ("presence", Some("unavailable"), true) => assert_eq!(std::mem::take(&mut sight.nick), nick),
-                ("presence", None, false) => _ = sight.others.insert(nick, text_of("status").unwrap()),
-                ("presence", Some("unavailable"), false) => _ = sight.others.remove(&nick),
-                _ => sight.subject = text_of("subject").unwrap_or(sight.subject),
-            }
-        }
-        sight
+    /// The room as Ann's twin sees it, whose stream never breaks.
+    pub fn unbroken_sight(&self) -> Sight {
+        Sight::of(self.room.unbroken.iter().flatten().map(String::as_str))
+    }
+
+    /// Checks the occupants, the subject, and Ann's nick and role.
+    #[track_caller]
+    pub fn assert_up_to_date(&mut self) {
+        assert_eq!(self.sight().present, self.unbroken_sight().present);
     }
 
     /// Checks that Ann has got each line once and in order, and nothing else but presences.
     #[track_caller]
     pub fn assert_whole(&mut self) {
-        let numbers: Vec<_> = (0..self.room.bodies().len()).map(|number| number.to_string()).collect();
+        let numbers: Vec<_> = (0..self.room.bodies.len()).map(|number| number.to_string()).collect();
         assert_eq!(self.story(), numbers.join(" "));
         assert!(self.room.is_seated && !self.is_repairing());
     }

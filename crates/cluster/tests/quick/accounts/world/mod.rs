@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use conclave_accounts::AccountData;
 use conclave_cluster::ShardMap;
-use conclave_muc::{ClockTime, Context, Service};
+use conclave_muc::{ClockTime, Context, OwnDomains, Service};
 use conclave_xmpp::archive::AccountMessage;
 use conclave_xmpp::{BareJid, Timestamp};
 
@@ -61,6 +61,21 @@ pub fn account(name: &str) -> BareJid {
 
 pub fn shard_of(account: &BareJid) -> usize {
     ShardMap::new(2).shard_of(account).into()
+}
+
+/// Ann is online at a site with a gateway.
+pub fn federating() -> World {
+    let mut world = World::with(&["ann/1"]);
+    let domains = OwnDomains {
+        accounts: BareJid::from_stored("o"),
+        rooms: BareJid::from_stored("rooms"),
+        more_rooms: Vec::new(),
+        has_accounts: true,
+        has_gateway: true,
+    };
+    Arc::make_mut(&mut world.context.service).domains = domains;
+    world.crash(0);
+    world
 }
 
 impl World {
