@@ -58,6 +58,12 @@ def separate(node: int, is_separated: bool) -> None:
         ip(f"-netns node{node} route {'add' if is_separated else 'del'} blackhole {address(other)}")
 
 
+def swallow_streams(are_swallowed: bool) -> None:
+    """What a peer writes into its streams to the nodes vanishes. The nodes' own streams still reach the peer."""
+    for node in NODES:
+        ip(f"rule {'add' if are_swallowed else 'del'} to {address(node)} ipproto tcp dport {STARTTLS[1]} blackhole")
+
+
 def records(domains: list[str], service: tuple[str, int], hosts: list[str]) -> list[str]:
     """The domains get no address, so that only SRV finds them."""
     names = {host: f"host-{host.replace('.', '-')}.example" for host in hosts}

@@ -102,6 +102,14 @@ class Client(ABC):
         """The plain texts of the open room, in the order of the window."""
         return self.decrypted(room)
 
+    def change_nick(self, room: str, nick: str) -> None:
+        """Follows a `say` in this room."""
+        self.say_more(room, f"/nick {nick}")
+
+    def occupant_list(self, room: str) -> str:
+        """The text of the open room's list of occupants."""
+        raise NotOffered(f"{self} shows no list of occupants")
+
     @abstractmethod
     def set_avatar(self, picture: Path) -> None: ...
 

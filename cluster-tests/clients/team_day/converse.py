@@ -197,6 +197,9 @@ class Converse(Client):
         messages = self.page.locator(f"[jid='{jid}'] .chat-msg{encrypted} .chat-msg__text")
         return [text.strip() for text in messages.all_text_contents()]
 
+    def occupant_list(self, room: str) -> str:
+        return "\n".join(self.page.locator(f"[jid='{room}'] .occupant-nick").all_text_contents())
+
     def send_file(self, file: Path) -> None:
         self.page.locator("converse-muc input.fileupload").set_input_files(file)
 

@@ -165,6 +165,16 @@ class Dino(GtkClient):
             WHERE bare_jid = ? AND encryption = ? ORDER BY time, message.id"""
         return query(self.database, statement, jid, OMEMO if self.uses_omemo else PLAIN)
 
+    def occupant_list(self, room: str) -> str:
+        main, menu = self.desktop.focus("Dino"), self.find("button", "Members")
+        self.operate(self.find("button", within=menu))
+        until(f"{self} has opened a menu", lambda: self.desktop.windows("Dino") - {main})
+        labels = [label.name for label in self.matching("label", within=menu)]
+
+        self.desktop.press("Escape")
+        until(f"{self} has closed the menu", lambda: self.desktop.windows("Dino") == {main})
+        return "\n".join(labels)
+
     def set_avatar(self, picture: Path) -> None:
         self.activate("accounts")
         dialog = self.window("Accounts")

@@ -166,6 +166,15 @@ class Gajim(GtkClient):
             WHERE jid = ? AND json_extract(additional_data, '$.encrypted.name') IS ? ORDER BY time, log_line_id"""
         return query(self.data / "logs.db", statement, jid, "OMEMO" if self.uses_omemo else None)
 
+    def change_nick(self, room: str, nick: str) -> None:
+        self.window_action("Activate", "sava{sv}", "muc-change-nickname", [], {})
+        # The field has the focus, and the old nick is selected.
+        self.find("label", "Change Nickname")
+        self.say_more(room, nick)
+
+    def occupant_list(self, room: str) -> str:
+        return "\n".join(widget.name for widget in self.widgets(state=VISIBLE) if widget.role == "table cell")
+
     def send_file(self, file: Path) -> None:
         """Acts like a file that is dropped on the open chat."""
         until(f"{self} offers uploads", lambda: self.window_action("Describe", "s", "send-file-httpupload")[0])

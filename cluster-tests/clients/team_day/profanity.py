@@ -9,6 +9,7 @@ from .desktop import AS_USER, Desktop, write
 from .waiting import PATIENCE, until
 
 ROWS, TALL_ROWS = 72, 500
+PANEL_COLUMN = 153  # a room's side panel takes 15 % of the 180 columns
 
 PREFERENCES = """[ui]
 splash=false
@@ -195,6 +196,9 @@ class Profanity(Client):
         screen = self.shown_text()
         self.resize(ROWS)
         return re.findall(r"(?m)^[\d:]+ - \S+: (.*?)(?:  |$)", screen)
+
+    def occupant_list(self, room: str) -> str:
+        return "\n".join(row[PANEL_COLUMN:] for row in self.shown_text().splitlines()[1:-2])
 
     def resize(self, rows: int) -> None:
         self.desktop.run(*self.tmux, "resize-window", "-y", str(rows))

@@ -16,6 +16,7 @@ from ..gajim import Gajim
 from ..profanity import Profanity
 from ..team import await_room
 from ..waiting import in_loop
+from .changes import Changes
 from .guests import guest, prepare_machine
 from .places import PLACES, Place
 from .talk import Talk
@@ -23,7 +24,7 @@ from .talk import Talk
 KINDS: list[type[Client]] = [Gajim, Dino, Profanity, Converse]
 
 
-def play(place: Place, cleanup: ExitStack, screenshots: ExitStack) -> list[str]:
+def play(place: Place, story: Talk | Changes, cleanup: ExitStack, screenshots: ExitStack) -> list[str]:
     """Returns the faults."""
     cluster = place.cluster
     gateway = in_loop(cluster.gateway())
@@ -41,10 +42,9 @@ def play(place: Place, cleanup: ExitStack, screenshots: ExitStack) -> list[str]:
 
     assert in_loop(cluster.gateway()) == gateway, "the gateway has moved to a node with clients"
     repairs_before = total("repairs")
-    talk = Talk(place, clients)
-    talk.play(gateway)
+    story.play(clients, gateway)
 
-    faults = [*talk.faults_at_room(), *(fault for client in clients for fault in talk.faults(client))]
+    faults = [*story.faults_at_room(), *(fault for client in clients for fault in story.faults(client))]
     repairs, incomplete, removals = total("repairs") - repairs_before, total("repairs_incomplete"), total("gap_notices")
     print(f"  {repairs} repairs, {incomplete} of them incomplete; {removals} removals")
     if repairs < len(clients) or incomplete or removals:
@@ -60,10 +60,11 @@ def main(program: Path, case: str) -> None:
     network.create()
 
     place = in_loop(PLACES[case](Lab(program, scansion=Path(), rounds=None, scenario_pattern="", given_scenarios=[])))
+    story = Changes(place, [kind.__name__.lower() for kind in KINDS]) if case == "changes" else Talk(place)
     prepare_machine()
     # These close in reverse order, so the screenshots show running clients.
     with ExitStack() as cleanup, ExitStack() as screenshots:
-        faults = play(place, cleanup, screenshots)
+        faults = play(place, story, cleanup, screenshots)
     sys.exit("\n".join(faults) or 0)
 
 

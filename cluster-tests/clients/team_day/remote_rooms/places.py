@@ -14,6 +14,7 @@ from peers.parts.losses.rounds import RETRY_SECONDS_MAX
 from peers.servers import OWN_ROOMS, SERVERS, Server
 from peers.sites import OUR_DOMAINS, PING_SECONDS_MAX, Setup
 from peers.stream import body
+from peers.xmpp import Client
 
 WEBSOCKET_PORT = 5281
 LISTENERS: Settings = {"c2s": ["0.0.0.0:5222"], "websocket": [f"0.0.0.0:{WEBSOCKET_PORT}"]}
@@ -31,6 +32,7 @@ class Place:
     say: Callable[[str], None]
     heard: Callable[[], list[str]]  # by the listener, in the room's order
     lines_per_second: float
+    owner: Client | None = None  # of a server's room
 
 
 async def at_server(name: str, lab: Lab) -> Place:
@@ -42,7 +44,7 @@ async def at_server(name: str, lab: Lab) -> Place:
     # Another thread reads this, so it cannot be the queue of unread stanzas.
     heard: list[str] = []
     counter.on_stanza = lambda stanza: heard.append(text) if (text := body(stanza)) else None
-    return Place(site.cluster, room, partial(counter.say, room), heard.copy, LINES_PER_SECOND)
+    return Place(site.cluster, room, partial(counter.say, room), heard.copy, LINES_PER_SECOND, counter)
 
 
 async def at_bridge(lab: Lab) -> Place:
@@ -85,4 +87,6 @@ class IrcListener(asyncio.Protocol):
 PLACES: dict[str, Callable[[Lab], Coroutine[None, None, Place]]] = {
     **{server: partial(at_server, server) for server in SERVERS},
     "biboumi": at_bridge,
+    # Prosody would repeat the stanzas that the gap has swallowed.
+    "changes": partial(at_server, "ejabberd"),
 }

@@ -19,12 +19,14 @@ BEFORE, DURING, AFTER = 5, 30, 5
 
 
 class Talk:
-    def __init__(self, place: Place, clients: list[Client]) -> None:
-        self.place, self.clients = place, clients
+    def __init__(self, place: Place) -> None:
+        self.place = place
+        self.clients: list[Client] = []
         self.numbered: list[str] = []
         self.speakers: dict[str, Client] = {}  # by line
 
-    def play(self, gateway: int) -> None:
+    def play(self, clients: list[Client], gateway: int) -> None:
+        self.clients = clients
         for client in self.clients:
             client.say(self.place.room, self.line_of(client, "before"))
         self.await_lines(list(self.speakers))
