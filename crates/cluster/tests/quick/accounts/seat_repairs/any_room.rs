@@ -123,10 +123,15 @@ impl Play {
             0..=2 => self.scene.tick(self.dice.pick([10, 500, 1000, 5000])),
             3..=5 => self.scene.pass(self.dice.pick([1, 2, 30])),
             6 => (0..self.dice.below(6)).for_each(|_| _ = self.scene.world.step(self.dice.below(3))),
-            _ => {
-                self.scene.pass(usize::MAX);
-                self.scene.advance();
-            }
+            _ => self.hurry(),
+        }
+    }
+
+    /// Some round trips take hardly any time.
+    fn hurry(&mut self) {
+        for _ in 0..self.dice.below(8) {
+            self.scene.advance();
+            self.scene.pass(usize::MAX);
         }
     }
 
@@ -149,12 +154,18 @@ impl Play {
             1 => {
                 self.scene.break_stream();
                 self.scene.room.is_seated = false;
+                self.scene.talk(self.dice.below(2));
             }
             2 if self.removals < REMOVALS_MAX => {
                 self.removals += 1;
                 self.scene.room.remove_for_bounce();
             }
             3 if self.is_at_rest() => self.expire_archive(),
+            4 => {
+                self.scene.talk(1);
+                self.scene.break_stream();
+                self.hurry();
+            }
             _ => self.scene.break_stream(),
         }
 

@@ -218,6 +218,18 @@ fn a_list_that_comes_after_the_pause_still_counts() {
 }
 
 #[test]
+fn a_room_whose_server_has_crashed_loses_all_its_occupants() {
+    let mut scene = among(2, Habits { omits_subject_delay: true, ..Habits::default() });
+    scene.room.is_seated = false;
+    scene.room.others.clear();
+    scene.break_stream();
+    scene.run();
+
+    assert_eq!(scene.sight().present.others, scene.room.others);
+    assert_eq!(scene.story(), "");
+}
+
+#[test]
 fn voice_that_is_granted_in_the_gap_reaches_the_client() {
     let mut scene = Scene::seated_in(FarRoom { lacks_voice: true, ..FarRoom::default() });
     scene.room.set_voice(true);
