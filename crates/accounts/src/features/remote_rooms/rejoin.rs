@@ -42,8 +42,8 @@ impl Repairing<'_> {
         self.ask(RepairStep::Join);
     }
 
-    /// Takes the refusal of the join for good, or the room's silence.
-    pub(super) fn take_failed_join(mut self) {
+    /// Takes the refusal of the join for good.
+    pub(super) fn take_refused_join(mut self) {
         if let Some(view) = self.view().filter(|view| view.own.asked.is_some()) {
             self.change_view(ViewChange::Own(OwnPresence { asked: None, ..view.own.clone() }));
             return self.join_room();
@@ -54,6 +54,15 @@ impl Repairing<'_> {
 
         // The user is still in the room, although its password may have changed.
         if self.has_list() {
+            self.change_view(ViewChange::Unlist);
+        }
+        self.pause();
+    }
+
+    /// Takes the timeout of the join at a room that has the seat. Its answer may still come, so the wanted nick stays. A room that
+    /// has failed to list its occupants before is joined no more.
+    pub(super) fn take_unanswered_join(mut self) {
+        if self.seat.has_stale_list && self.has_list() {
             self.change_view(ViewChange::Unlist);
         }
         self.pause();

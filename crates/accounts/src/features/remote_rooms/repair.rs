@@ -258,7 +258,7 @@ impl<'a> Repairing<'a> {
         if is_temporary(refusal.payloads()) {
             self.retry();
         } else {
-            self.take_failed_join();
+            self.take_refused_join();
         }
         true
     }
@@ -272,7 +272,7 @@ impl<'a> Repairing<'a> {
         } else if self.repair.step == RepairStep::Members {
             self.ask_archive();
         } else if self.repair.step == RepairStep::Join && self.repair.has_seat {
-            self.take_failed_join();
+            self.take_unanswered_join();
         } else if self.repair.step != RepairStep::Waiting {
             self.retry();
         } else if self.has_failed_too_often() {

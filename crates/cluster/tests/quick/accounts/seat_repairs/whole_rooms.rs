@@ -88,6 +88,39 @@ fn a_change_of_nick_outlasts_the_loss_of_its_request_or_its_answer() {
 }
 
 #[test]
+fn a_join_that_times_out_takes_no_new_nick_back() {
+    let mut scene = among(1, Habits::default());
+    scene.lose(0);
+    scene.await_request("join");
+    scene.ask_for_nick("Titania");
+
+    (0..21).for_each(|_| scene.tick(1000));
+    scene.run();
+
+    assert_eq!(scene.room.nick, "Titania");
+    scene.assert_up_to_date();
+    scene.assert_whole();
+}
+
+#[test]
+fn a_room_that_ignores_the_join_of_an_occupant_twice_gets_no_third() {
+    let mut scene = among(1, Habits::default());
+    for _ in 0..2 {
+        scene.break_stream();
+        scene.await_request("join");
+        scene.room.stream.clear();
+        scene.wait(21);
+    }
+
+    scene.room.requests.clear();
+    scene.break_stream();
+    scene.run();
+
+    assert_eq!(scene.room.requests, ["ping", "discovery", "page"]);
+    assert_eq!(scene.story(), "stale");
+}
+
+#[test]
 fn the_holder_of_a_wanted_nick_is_not_taken_for_the_user() {
     let mut scene = among(1, Habits::default());
     scene.ask_for_nick("Elf0");
