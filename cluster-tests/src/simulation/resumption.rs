@@ -21,6 +21,7 @@ mod counts;
 mod device;
 mod dispatch;
 mod faults;
+mod join_requests;
 mod lifetime;
 mod mailboxes;
 mod meta;
@@ -37,6 +38,7 @@ mod tasks;
 
 pub(super) use blocking::BlockingPlay;
 pub(super) use contacts::ContactsPlay;
+pub(super) use join_requests::AskedRoom;
 pub(super) use mailboxes::Mailboxes;
 pub(super) use meta::CREDENTIALS;
 pub(super) use play::{Play, Talk};

@@ -58,6 +58,7 @@ trials! {
     direct_messages_are_taken_or_go_back
     contacts_talk_while_everything_goes_wrong
     a_private_group_reaches_its_absent_members
+    each_request_to_join_gets_one_outcome
     a_blocked_user_gets_through_no_room
     seats_in_a_remote_room_are_repaired_after_each_gap
     clients_resume_at_any_node_while_homes_change

@@ -177,6 +177,16 @@ impl Decision {
         }
     }
 
+    /// Puts a stanza into the outbox, unless it is there already. A home may have crashed before it logged that it has posted it.
+    pub fn post_once(&mut self, from: &BareJid, to: &BareJid, stanza: Encoded) {
+        let content = Content::Stanza(stanza);
+        let shard = self.at.directory.shard_of(to);
+
+        if !self.state.outbox.after(shard, 0).any(|envelope| envelope.content == content) {
+            self.post_to_shard(from, shard, vec![to.clone().into()], &content);
+        }
+    }
+
     /// Puts one envelope into the outbox, however full that is.
     pub(crate) fn post_to_shard(&mut self, from: &Jid, shard: u16, to: Vec<Jid>, content: &Content) {
         let sender = from.to_bare();

@@ -317,7 +317,7 @@ impl Home {
 
         // Deletions and expired bans come first, because they change how the held requests are decided.
         parts.accounts.clear_deleted_accounts(home, &mut parts.rooms, parts.teams.compared(), now);
-        parts.rooms.expire_bans_and_mutes(home);
+        parts.rooms.expire_bans_and_mutes(home, &mut parts.accounts);
         parts.give_up_lookups(home, now);
 
         parts.accounts.tick(home, now);

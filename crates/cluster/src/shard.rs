@@ -63,6 +63,8 @@ pub struct Shard {
     pub(crate) rooms_by_session: BTreeMap<FullJid, BTreeSet<BareJid>>,
     /// The rooms that count against the budgets of each account.
     rooms_by_creator: BTreeSet<CreatedRoom>,
+    /// The rooms that have requests to join.
+    asked_rooms: BTreeSet<BareJid>,
     pub(crate) sessions: BoundSessions,
     pub(crate) values: values::Values,
     pub(crate) repeats: Repeats,
@@ -471,6 +473,7 @@ impl Shard {
         self.occupants = self.rooms.values().map(Room::occupant_count).sum();
         self.may_lack_time_of_use = self.rooms.values().any(Room::lacks_time_of_use);
         self.rooms_by_creator = self.rooms.values().filter_map(CreatedRoom::of).collect();
+        self.asked_rooms = self.rooms.values().filter(|room| room.has_join_requests()).map(|room| room.jid().clone()).collect();
         for (jid, room) in &self.rooms {
             let mut seats = Seats::default();
             for change in room.seating() {

@@ -51,7 +51,9 @@ pub use network::Network;
 pub use permissions::Need;
 pub use proxy_protocol::ProxiedListener;
 pub use remote_settings::{SettingDescription, describe_service_settings};
-pub use service_terms::{FILES_S3_DELETES, MORE_SERVICE_DOMAINS, check as check_service_setting, check_in_cluster, service_keys};
+pub use service_terms::{
+    FILES_S3_DELETES, MORE_SERVICE_DOMAINS, check as check_service_setting, check_in_cluster, service_keys, spelt_out,
+};
 pub use syntax::{check_directives, is_host_and_port};
 pub use table::{Limits, ServiceTerms, Settings};
 

@@ -3,6 +3,7 @@
 
 use conclave_cluster::erasure::AS_ARCHIVE;
 use conclave_cluster::meta::ServiceSettings;
+use conclave_muc::events::EventKind;
 use conclave_muc::{BackendSettings, RoomDefaults, Service};
 use conclave_xmpp::Feature;
 use conclave_xmpp::jid::is_same_domain;
@@ -94,7 +95,7 @@ pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, featu
     let needed = match (name, text) {
         ("room_defaults" | "files_url" | "web_url", "") => None,
         ("events" | "guarded_joins" | "guarded_messages", "") => None,
-        ("events", _) => Some(Feature::EventFeed),
+        ("events", kinds) => kinds_named(kinds).map(EventKind::needs).max_by_key(|feature| feature.level()),
         ("guarded_joins" | "guarded_messages", _) => Some(Feature::Guards),
         ("files_url", _) => Some(Feature::Files),
         (FILES_S3_DELETES, "false") => Some(Feature::KeepingDefaults),
@@ -133,6 +134,22 @@ pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, featu
         )),
         _ => Ok(()),
     }
+}
+
+/// A new value as an operator has typed it, with `*` for all kinds of event spelt out as those of the cluster's feature level.
+/// Below the level of the feed, [`check_in_cluster`] refuses the value.
+pub fn spelt_out(name: &str, text: &str, feature_level: u32) -> String {
+    if name != "events" || !Feature::EventFeed.exists_at(feature_level) {
+        return text.to_owned();
+    }
+
+    let known = EventKind::ALL.into_iter().filter(|kind| kind.needs().exists_at(feature_level));
+    let all = Vec::from_iter(known.map(EventKind::as_str)).join(" ");
+    Vec::from_iter(text.split_whitespace().map(|item| if item == "*" { all.as_str() } else { item })).join(" ")
+}
+
+fn kinds_named(text: &str) -> impl Iterator<Item = EventKind> {
+    EventKind::ALL.into_iter().filter(|kind| text.split_whitespace().any(|item| item == kind.as_str()))
 }
 
 fn listed<'a>(key: &str, service: &'a ServiceSettings) -> impl Iterator<Item = &'a str> + use<'a> {
@@ -212,5 +229,19 @@ mod tests {
         let without_host = ServiceSettings::from([("accounts".to_owned(), "here".to_owned())]);
         assert!(set(MORE_SERVICE_DOMAINS, "new", &without_host, level).is_err_and(|why| why.contains("needs a host")));
         assert!(set(MORE_SERVICE_DOMAINS, "bü new", &service, level - 1).is_err_and(|why| why.contains("feature level")));
+    }
+
+    #[test]
+    fn all_kinds_of_event_are_those_that_every_node_knows() {
+        let level = Feature::JoinRequests.level();
+        let set = |text, level| {
+            let stored = check("events", &spelt_out("events", text, level))?;
+            check_in_cluster("events", &stored, &ServiceSettings::new(), level).map(|()| stored)
+        };
+
+        assert!(set("*", level).unwrap().ends_with("room.destroyed request.created request.closed"));
+        assert!(set("*", level - 1).unwrap().ends_with("room.destroyed"));
+        assert!(set("message.sent request.closed", level - 1).unwrap_err().contains("feature level"));
+        assert!(set("*", Feature::EventFeed.level() - 1).unwrap_err().contains("feature level"));
     }
 }

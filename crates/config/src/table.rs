@@ -370,7 +370,8 @@ settings! {
     /// overrides it. Turning this on ends their seats, and so destroys a temporary room that has no other occupant
     pub site_only_rooms: bool = true, switch(), Service, Permissions;
     /// The kinds of event in the feed: message.sent, message.retracted, occupant.joined, occupant.left, occupant.changed,
-    /// affiliation.changed, room.created, room.changed, room.destroyed, or `*` for all of these [default: none]
+    /// affiliation.changed, room.created, room.changed, room.destroyed, request.created, request.closed, or `*` for all of these
+    /// [default: none]
     pub events: EventKinds = EventKinds::default(),
         whole_list(EventKinds::parse, EventKinds::texts, "a list of kinds of event, such as \"message.sent\", or \"*\""),
         Service, Applications;

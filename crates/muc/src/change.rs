@@ -13,6 +13,7 @@ use crate::affiliation::Affiliation;
 use crate::clock::ClockTime;
 use crate::config::RoomConfig;
 use crate::features::avatar::VCard;
+use crate::features::join_requests::RequestChange;
 use crate::features::versions::NamedVersions;
 use crate::moving::ImportedMessage;
 use crate::occupant::Seat;
@@ -136,6 +137,8 @@ pub enum Change {
         /// The account that gives up its reserved nick.
         jid: BareJid,
     },
+    /// §7.10, §9.9: a request to join begins or ends. Since feature level 22.
+    Request(RequestChange),
     /// The service creates a room that is unlocked from the start. Since feature level 3.
     Create(Box<WholeRoom>),
     /// §10.2: an owner configures the room. This also unlocks a locked room.

@@ -5,8 +5,8 @@ mod defaults;
 use conclave_xmpp::{BareJid, DataForm, Feature, Field, FieldKind, FormError, FormKind, ns};
 
 use crate::features::{
-    capacity, configure, disco, guests, history, members_only, membership_dates, mention, password, presence, private_message,
-    register, retention, room_info, site_only, slow_mode, subject,
+    capacity, configure, disco, guests, history, join_requests, members_only, membership_dates, mention, password, presence,
+    private_message, register, retention, room_info, site_only, slow_mode, subject,
 };
 use crate::request::Service;
 use crate::role::Role;
@@ -38,6 +38,8 @@ pub struct RoomConfig {
     pub change_subject: bool,
     /// Whether members may invite into a members-only room.
     pub allow_invites: bool,
+    /// Whether accounts without an affiliation may ask to join. Since feature level 22.
+    pub takes_requests: bool,
     /// The occupants who may send private messages.
     pub allow_pm: AllowPm,
     /// The roles whose presence is shown to others.
@@ -137,6 +139,7 @@ impl Default for RoomConfig {
             non_anonymous: false,
             change_subject: false,
             allow_invites: false,
+            takes_requests: false,
             allow_pm: AllowPm::Anyone,
             presence_broadcast: PresenceBroadcast { moderator: true, participant: true, visitor: true, none: false },
             member_list: vec![Role::Moderator],
@@ -206,6 +209,7 @@ pub const FIELDS: &[ConfigField] = &[
     room_info::LOGS,
     guests::FIELD,
     site_only::FIELD,
+    join_requests::FIELD,
 ];
 
 /// Fields that the room accepts but omits from its form. `ALLOW_MEMBER_INVITES` is an alias of another field, so showing both

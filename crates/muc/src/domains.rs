@@ -54,6 +54,16 @@ impl OwnDomains {
     }
 }
 
+/// The part of an address's domain that somebody has registered: two labels, or three below a suffix like `co.uk`. A wrong guess
+/// only makes neighbours share their limits.
+pub fn registered_domain(jid: &Jid) -> &str {
+    let domain = jid.domain();
+    let mut labels = domain.rsplit('.');
+    let has_long_suffix = labels.next().is_some_and(|top| top.len() == 2)
+        && labels.next().is_some_and(|second| ["ac", "co", "com", "edu", "gov", "net", "or", "org"].contains(&second));
+    domain.rmatch_indices('.').nth(1 + usize::from(has_long_suffix)).map_or(domain, |(dot, _)| &domain[dot + 1..])
+}
+
 impl Service {
     /// Whether `jid` is foreign, and its domain is not in `site_domains`.
     pub fn is_stranger(&self, jid: &Jid) -> bool {

@@ -12,6 +12,7 @@ use conclave_xmpp::{BareJid, Nick, Timestamp};
 use crate::affiliation::Affiliation;
 use crate::archive::ArchivedMessage;
 use crate::config::{RoomConfig, short_name};
+use crate::features::join_requests::RequestOutcome;
 use crate::role::Role;
 pub use derivation::Transition;
 pub use kinds::{EventKind, EventKinds};
@@ -83,6 +84,10 @@ pub enum EventData {
     RoomChanged(EventConfig),
     /// The room has ended, with its affiliations. The leaves of its occupants precede this.
     RoomDestroyed,
+    /// An account has asked to join.
+    RequestCreated(EventRequest),
+    /// A request to join waits no longer.
+    RequestClosed(EventRequest, RequestOutcome),
 }
 
 /// The event of a message. It does not store the text, so that a retraction has only one record to wipe.
@@ -113,6 +118,15 @@ pub struct EventOccupant {
     pub role: Role,
     /// The account's affiliation, or else that of its domain.
     pub affiliation: Affiliation,
+}
+
+/// A request to join. It lacks the applicant's text, which must not outlast the request.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct EventRequest {
+    /// The applicant.
+    pub jid: BareJid,
+    /// The nick that it wants.
+    pub nick: Nick,
 }
 
 /// A room's configuration without its password.
@@ -148,6 +162,8 @@ impl EventData {
             EventData::RoomCreated(_) => EventKind::RoomCreated,
             EventData::RoomChanged(_) => EventKind::RoomChanged,
             EventData::RoomDestroyed => EventKind::RoomDestroyed,
+            EventData::RequestCreated(_) => EventKind::RequestCreated,
+            EventData::RequestClosed(..) => EventKind::RequestClosed,
         }
     }
 }

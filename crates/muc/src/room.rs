@@ -20,9 +20,9 @@ use crate::features::iq_relay::RelayedIq;
 use crate::features::room_tombstone::RoomTombstone;
 use crate::features::{
     admin, announcement, archive, audit, avatar, by_service, commands, configure, create, decline, destroy, detached_sessions,
-    disco, guard, guests, hats, history, import, invite_token, inviters, iq_relay, join, leave, listed, membership_dates,
-    message, nickname, non_groupchat, presence, private_message, probe, register, remote_duplicates, retraction, site_only,
-    subject, timed, trimming, versions,
+    disco, guard, guests, hats, history, import, invite_token, inviters, iq_relay, join, join_requests, leave, listed,
+    membership_dates, message, nickname, non_groupchat, presence, private_message, probe, register, remote_duplicates,
+    retraction, site_only, subject, timed, trimming, versions,
 };
 use crate::letter::Letter;
 use crate::occupant::{Detached, Occupant, Seat};
@@ -249,17 +249,19 @@ impl Room {
             ("command", ns::COMMANDS) => commands::decide(iq),
             ("ping", ns::PING) => Ok(iq.result(None)),
             ("moderations", ns::MODERATION) => audit::decide(iq),
+            ("requests", ns::MODERATION) => join_requests::answering::list(iq),
             _ => Err(Refusal::service_unavailable("the room does not support this request")),
         }
     }
 
     /// Applies a change. This is deterministic and checks no rules. Send the effects in the order in which they are returned.
     pub fn apply(&mut self, entry: &Entry) -> Vec<Effect> {
-        // Keep the old state, because versioning needs it to see how presences and affiliations have changed. Skip the copy for
-        // messages: they are frequent, and change neither list.
+        // Keep the old state, because versioning and requests to join need it to see how presences and affiliations have changed.
+        // Skip the copy for messages: they are frequent, and change neither list.
         let is_talk = matches!(entry.change, Change::Message(_) | Change::Private(_) | Change::Import(_));
         let before = self.existing.as_ref().filter(|existing| !is_talk && existing.versions.is_some()).cloned();
         let affiliates = entry.dates_members.then(|| self.existing.as_ref().map(|existing| existing.affiliates.clone()));
+        let before_requests = self.existing.as_ref().filter(|existing| !is_talk && !existing.join_requests.is_empty()).cloned();
         if let Some(existing) = self.existing.as_deref_mut() {
             existing.derived.index.changed = Default::default();
             existing.occupants.forget_changes();
@@ -279,10 +281,13 @@ impl Room {
                 create::list_if_open(existing, entry.time);
                 effects = versions::add(&self.jid, before.as_deref(), existing, entry, effects);
             }
+            if let Some(before) = before_requests {
+                effects.extend(join_requests::follow(&self.jid, &before, existing, &entry.change));
+            }
             existing.note_archive(entry);
             inviters::expire(existing, entry.time);
             remote_duplicates::note(existing, entry);
-            if entry.notes_use && !matches!(entry.change, Change::TrimHistory(_) | Change::Trim(_)) {
+            if entry.notes_use && !matches!(entry.change, Change::TrimHistory(_) | Change::Trim(_) | Change::Request(_)) {
                 existing.note_use(entry.time);
             }
         }
@@ -317,6 +322,7 @@ impl Room {
                 register::apply(self, jid, registered)
             }
             Change::Unregister { jid } => register::apply_removal(self, jid),
+            Change::Request(change) => join_requests::apply(self, change, entry),
             Change::Create(whole) => create::apply_whole(self, whole, entry),
             Change::Configure(configuration) => return configure::apply(self, configuration, entry),
             Change::Destroy(destruction) => destroy::apply(self, destruction),

@@ -3,6 +3,7 @@
 //! The room gives the service an owner's rights. Some requests go beyond those rights; `features::by_service` handles them.
 
 pub mod post;
+mod requests;
 mod seats;
 
 use std::collections::BTreeMap;
@@ -21,6 +22,7 @@ pub use crate::features::mediated_invitation::invitation_from;
 pub use crate::features::subject::SUBJECT;
 use crate::moving::BATCH_MESSAGES_MAX;
 use crate::{Affiliation, Context, Outcome, Refusal, RequestBody, Room, RoomRequest};
+pub use requests::ListedRequest;
 pub use seats::ListedSeat;
 
 /// The XML namespace of the requests that only the MUC service itself sends to rooms. They never leave the cluster.
@@ -155,6 +157,12 @@ pub enum ServiceRequest {
     Unmute(BareJid),
     /// Return the moderation log.
     ListModerations,
+    /// Return the waiting requests to join, sorted by JID.
+    ListRequests,
+    /// Approve the request of this account to join.
+    Approve(BareJid),
+    /// Decline the request of this account to join.
+    Decline(BareJid),
     /// Send a groupchat message from the room itself.
     Say {
         /// The text of the message.
@@ -292,6 +300,9 @@ impl ServiceRequest {
             }
             ServiceRequest::Unmute(jid) => (IqKind::Set, own("unmute").with("jid", jid.as_str())),
             ServiceRequest::ListModerations => (IqKind::Get, Element::new("moderations", ns::MODERATION)),
+            ServiceRequest::ListRequests => (IqKind::Get, Element::new("requests", ns::MODERATION)),
+            ServiceRequest::Approve(jid) => (IqKind::Set, own("approve").with("jid", jid.as_str())),
+            ServiceRequest::Decline(jid) => (IqKind::Set, own("decline").with("jid", jid.as_str())),
             ServiceRequest::Say { body, id, nick } => {
                 // The home of an older version refuses an unknown name, but would ignore an unknown attribute.
                 let say = nick.as_ref().map_or_else(|| own("say"), |nick| own("say-as").with("nick", nick));

@@ -16,6 +16,7 @@ use crate::features::audit::Moderated;
 use crate::features::avatar::VCard;
 use crate::features::hats::Hats;
 use crate::features::inviters::Remembered;
+use crate::features::join_requests::JoinRequests;
 use crate::features::post_ids::PostId;
 use crate::features::remote_duplicates::RecentLine;
 use crate::features::removed_members::{self, Removals};
@@ -74,6 +75,8 @@ pub struct RoomState {
     pub removals: Removals,
     /// The mediated invitations that occupants have sent. The room keeps them to route a decline to the inviter (§7.8.2).
     pub invitations: Remembered,
+    /// The requests to join (§7.10). Since feature level 22.
+    pub join_requests: JoinRequests,
     /// When the room was created; `None` in rooms from before feature level 4.
     pub created: Option<Timestamp>,
     /// The account that created the room. `None` if that account is deleted, or if the room was created by the service or before

@@ -8,6 +8,8 @@ use conclave_xmpp::{Element, ns};
 pub enum StatusCode {
     /// Tells a joining user that all occupants can see that user's full JID.
     RealJidsForAll = 100,
+    /// The recipient's affiliation has changed while it was not in the room.
+    AffiliationChanged = 101,
     /// The room now shows affiliated users who have not joined.
     AbsentShown = 102,
     /// The room no longer shows affiliated users who have not joined.

@@ -320,6 +320,8 @@ features! {
     ClosedDefaults = 22,
     /// One account for each subject, used names, groups that follow the directory, and notes on logins and suspensions.
     Identities = 22,
+    /// Requests to join a room, and their events.
+    JoinRequests = 22,
     /// The presences that follow status 172.
     ResentPresences = 22,
     /// Stanza ids that name the last archived line while a room archives nothing.

@@ -182,6 +182,8 @@ fn deed_in_room(stanza_id: &str, iq: Option<&str>, change: &Change) -> Deed {
             Deed::Moderate { items: memberships.items.iter().flat_map(standing).collect() }
         }
         Change::Invite(_) => other("invite"),
+        // No traffic of the runs asks to join.
+        Change::Request(_) => other("request"),
         Change::Register { jid, nick, .. } => Deed::Register { jid: jid.to_string(), nick: nick.to_string() },
         Change::Unregister { jid } => Deed::Unregister { jid: jid.to_string() },
         Change::Configure(configuration) => Deed::Configure {

@@ -1,6 +1,6 @@
 //! Accounts on two shards, whose phones resume their sessions.
 
-use crate::simulation::resumption::{ContactsPlay, Mailboxes, Play, PrivateGroup};
+use crate::simulation::resumption::{AskedRoom, ContactsPlay, Mailboxes, Play, PrivateGroup};
 
 /// No fault ends a session, so no login makes up for a stanza that a session has missed.
 pub fn contacts_talk_while_homes_change(seed: u64) {
@@ -30,4 +30,12 @@ pub fn a_private_group_reaches_its_absent_members(seed: u64) {
     }
     group.check_invitations();
     group.check_mention_and_push();
+}
+
+pub fn each_request_to_join_gets_one_outcome(seed: u64) {
+    let mut room = AskedRoom::start(seed);
+    for (allows, fault) in [(false, Play::disturb_shard as fn(&Play)), (false, Play::crash), (true, Play::disturb_shard)] {
+        room.ask_all(fault);
+        room.answer_all(allows, fault);
+    }
 }

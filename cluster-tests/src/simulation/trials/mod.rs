@@ -96,6 +96,7 @@ pub const TRIALS: &[Trial] = &[
     trial!(accounts::direct_messages_are_taken_or_go_back, 4),
     trial!(accounts::contacts_talk_while_everything_goes_wrong, 3),
     trial!(accounts::a_private_group_reaches_its_absent_members, 5),
+    trial!(accounts::each_request_to_join_gets_one_outcome, 5),
     trial!(blocking::a_blocked_user_gets_through_no_room, 4),
     trial!(remote_rooms::seats_in_a_remote_room_are_repaired_after_each_gap, 5),
     trial!(resuming::clients_resume_at_any_node_while_homes_change, 15),

@@ -18,7 +18,7 @@ use super::{PROGRAM, spec};
 const CHAOS: &str = env!("CARGO_BIN_EXE_chaos");
 
 /// Scenarios of `spec/`, one of each kind, for the short selection. They have several clients, and no step that depends on time.
-const OURS: [&str; 15] = [
+const OURS: [&str; 16] = [
     "xep-0045/7.2.2-presence-broadcast.scs",
     "xep-0045/7.2.5-password.scs",
     "xep-0045/7.4-message-to-all.scs",
@@ -27,6 +27,7 @@ const OURS: [&str; 15] = [
     "xep-0045/7.13-requesting-voice.scs",
     "xep-0045/8.2-kicking-an-occupant.scs",
     "xep-0045/9.1-banning-a-user.scs",
+    "xep-0045/9.9-nobody-is-there.scs",
     "xep-0045/10.2-subsequent-configuration.scs",
     "xep-0045/10.9-destroying-a-room.scs",
     "xep-0313/4-reading-the-archive.scs",

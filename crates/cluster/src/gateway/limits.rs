@@ -3,20 +3,11 @@
 use std::collections::BTreeMap;
 
 use conclave_accounts::byte_rate::ByteRate;
+pub use conclave_muc::registered_domain;
 use conclave_xmpp::{Jid, Stanza};
 
 /// All foreign domains together have this many times the budgets of one.
 pub const ALL_DOMAINS_FACTOR: u64 = 5;
-
-/// The part of an address's domain that somebody has registered: two labels, or three below a suffix like `co.uk`. A wrong guess
-/// only makes neighbours share their limits.
-pub fn registered_domain(jid: &Jid) -> &str {
-    let domain = jid.domain();
-    let mut labels = domain.rsplit('.');
-    let has_long_suffix = labels.next().is_some_and(|top| top.len() == 2)
-        && labels.next().is_some_and(|second| ["ac", "co", "com", "edu", "gov", "net", "or", "org"].contains(&second));
-    domain.rmatch_indices('.').nth(1 + usize::from(has_long_suffix)).map_or(domain, |(dot, _)| &domain[dot + 1..])
-}
 
 /// Whose limit applies.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]

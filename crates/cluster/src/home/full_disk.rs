@@ -24,7 +24,7 @@ pub(super) fn adds_data(outcome: &Outcome, sender: &Session, room: &BareJid) -> 
         Outcome::Log(Change::Subject { .. } | Change::Private(_) | Change::Register { .. }) => true,
         Outcome::Log(Change::Token(token)) => matches!(token, TokenChange::Issued(_)),
         Outcome::Letters { first, .. } => first.is_some(),
-        _ => false,
+        _ => outcome.applicant().is_some(),
     };
     adds && (sender.jid.local().is_some() || sender.jid.domain() != room.domain())
 }

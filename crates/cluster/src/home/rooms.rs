@@ -5,6 +5,7 @@ mod budgets;
 mod endings;
 mod grace;
 mod histories;
+mod join_requests;
 mod letters;
 mod member_wakes;
 mod offline_copies;
@@ -76,7 +77,11 @@ impl Rooms {
 
     pub fn committed(&mut self, home: &mut HomeContext, commit: &Commit) {
         match commit.change {
-            ShardChange::Room { room, change: Change::Moderate(_), .. } => {
+            ShardChange::Room {
+                room,
+                change: Change::Moderate(_) | Change::Admit(_) | Change::Invite(_) | Change::Request(_),
+                ..
+            } => {
                 if let Some(room) = home.shard.room(room) {
                     self.endings.note(room);
                 }
@@ -88,6 +93,7 @@ impl Rooms {
             }
             ShardChange::Room { room, change: Change::Configure(_), .. } => {
                 if let Some(room) = home.shard.room(room) {
+                    self.endings.note(room);
                     self.trims.note(room);
                 }
             }

@@ -57,6 +57,17 @@ impl Shard {
             }
             self.rooms_by_creator.extend(CreatedRoom::of(after));
         }
+
+        match (before.has_join_requests(), after.has_join_requests()) {
+            (false, true) => _ = self.asked_rooms.insert(after.jid().clone()),
+            (true, false) => _ = self.asked_rooms.remove(after.jid()),
+            _ => {}
+        }
+    }
+
+    /// The rooms that have requests to join.
+    pub(crate) fn rooms_with_requests(&self) -> impl Iterator<Item = &Room> {
+        self.asked_rooms.iter().filter_map(|jid| self.rooms.get(jid))
     }
 
     pub(super) fn forget_creator(&mut self, account: &BareJid) {

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use conclave_muc::effect::GroupchatMessage;
 use conclave_muc::versions::Versions;
 use conclave_muc::{
-    Affiliate, Hat, LazyQueue, Moderated, Numbered, Occupant, PostId, Recent, RecentLine, Remembered, Room, RoomState,
-    SlowedSender, Subject, VCard,
+    Affiliate, Hat, JoinRequests, LazyQueue, Moderated, Numbered, Occupant, PostId, Recent, RecentLine, Remembered, Room,
+    RoomState, SlowedSender, Subject, VCard,
 };
 use conclave_xmpp::{BareJid, Timestamp};
 use sha2::{Digest, Sha256};
@@ -34,6 +34,7 @@ const HAT: &str = "hat/";
 const MODERATED: &str = "moderated/";
 const PACKED_MODERATIONS: &str = "moderations";
 const INVITED: &str = "invited/";
+const REQUEST: &str = "request/";
 const SPEAKER: &str = "speaker/";
 const POST_ID: &str = "post/";
 const REMOTE_LINE: &str = "remote/";
@@ -84,6 +85,7 @@ pub(crate) fn changes_among(
     difference.of_part(VCARD, [&before, &after].map(|state| state.as_ref()?.vcard.as_ref()), room::encode_vcard);
     difference.of_part(VERSIONS, [&before, &after].map(|state| state.as_ref()?.versions.as_ref()), room::encode_versions);
     difference.of_hats(before.as_ref(), after.as_ref());
+    difference.of_requests(before.as_ref(), after.as_ref());
     difference.of_moderations(before.as_ref(), after.as_ref());
 
     let states = [before.as_ref(), after.as_ref()];
@@ -249,6 +251,13 @@ impl Difference {
         }
     }
 
+    fn of_requests(&mut self, before: Option<&RoomState>, after: Option<&RoomState>) {
+        let [before, after] = [before, after].map(|state| state.into_iter().flat_map(|state| state.join_requests.iter()));
+        for (jid, request) in differing(before, after) {
+            self.put(REQUEST, jid.as_str(), request.map(|request| room::encode_join_request(request)));
+        }
+    }
+
     /// Compares two versions of a list whose items are stored under their numbers.
     fn of_numbered<T>(&mut self, part: &str, [before, after]: [Option<&Numbered<T>>; 2], encode: fn(&T) -> Vec<u8>) {
         if before.zip(after).is_some_and(|(before, after)| before.ptr_eq(after)) {
@@ -361,6 +370,7 @@ struct Parts<'a> {
     moderated: BTreeMap<&'a [u8], &'a [u8]>,
     packed_moderations: Option<&'a [u8]>,
     invitations: Remembered,
+    join_requests: JoinRequests,
     speakers: Recent<SlowedSender>,
     post_ids: Recent<PostId>,
     remote_lines: Recent<RecentLine>,
@@ -399,6 +409,9 @@ impl<'a> Parts<'a> {
         } else if part.starts_with(INVITED.as_bytes()) {
             let invited = room::decode_invited(value)?;
             self.invitations.insert_mut(invited.number, invited.into());
+        } else if part.starts_with(REQUEST.as_bytes()) {
+            let request = room::decode_join_request(value)?;
+            self.join_requests.insert_mut(request.jid.clone(), request.into());
         } else if let Some(digits) = part.strip_prefix(SPEAKER.as_bytes()) {
             self.speakers.insert(number_of(digits)?, room::decode_speaker(value)?);
         } else if let Some(digits) = part.strip_prefix(POST_ID.as_bytes()) {
@@ -435,6 +448,7 @@ impl<'a> Parts<'a> {
         let (jid, head) = room::decode_head(self.head.ok_or_else(|| Undecodable::lacks("the room header"))?)?;
         let state = RoomState {
             invitations: self.invitations,
+            join_requests: self.join_requests,
             speakers: self.speakers,
             post_ids: self.post_ids,
             remote_lines: self.remote_lines,

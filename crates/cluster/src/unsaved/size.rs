@@ -3,7 +3,7 @@
 
 use conclave_accounts::{AccountStep, DataChange};
 use conclave_muc::change::{HatStep, Item, Moderation};
-use conclave_muc::{Affiliation, Change, Outcome};
+use conclave_muc::{Affiliation, Change, Outcome, RequestChange};
 use conclave_xmpp::{PresenceKind, Stanza};
 
 /// What a record counts besides its long texts. The work of the store depends more on the number of records than on their size.
@@ -25,6 +25,7 @@ pub(crate) fn of_outcome(outcome: &Outcome) -> usize {
         Change::VCard(Some(vcard)) => RECORD_BYTES + vcard.content.as_str().len(),
         Change::Hat(hat) if matches!(hat.step, HatStep::Create { .. } | HatStep::Assign { .. }) => RECORD_BYTES,
         Change::Register { .. } => RECORD_BYTES,
+        Change::Request(RequestChange::Made(request)) => RECORD_BYTES + request.text.len(),
         _ => 0,
     }
 }

@@ -2,12 +2,12 @@
 
 pub(super) mod pages;
 
-use conclave_muc::events::{Event, EventConfig, EventData, EventKinds, EventOccupant, SentMessage};
+use conclave_muc::events::{Event, EventConfig, EventData, EventKinds, EventOccupant, EventRequest, SentMessage};
 use conclave_muc::{Affiliation, BackendSettings, Role, RoomPrefixes};
 use conclave_xmpp::{BareJid, Nick};
 use prost::Message;
 
-use super::log::{decode_config, encode_config};
+use super::log::{decode_config, decode_outcome, encode_config};
 use super::{Decoded, Undecodable};
 use crate::shard::events::BackendState;
 use pages::{read_cursor, wire_cursor};
@@ -57,6 +57,8 @@ pub fn decode_event(bytes: &[u8]) -> Decoded<Event> {
         Data::RoomCreated(config) => EventData::RoomCreated(read_config(&config)?),
         Data::RoomChanged(config) => EventData::RoomChanged(read_config(&config)?),
         Data::RoomDestroyed(_) => EventData::RoomDestroyed,
+        Data::RequestCreated(request) => EventData::RequestCreated(read_request(&request)),
+        Data::RequestClosed(request) => EventData::RequestClosed(read_request(&request), decode_outcome(&request.outcome)?),
     };
     Ok(Event::Room(BareJid::from_stored(&event.room), data))
 }
@@ -88,6 +90,8 @@ fn wire_data(data: &EventData) -> Data {
         EventData::RoomCreated(config) => Data::RoomCreated(wire_config(config)),
         EventData::RoomChanged(config) => Data::RoomChanged(wire_config(config)),
         EventData::RoomDestroyed => Data::RoomDestroyed(proto::Nothing {}),
+        EventData::RequestCreated(request) => Data::RequestCreated(wire_request(request, "")),
+        EventData::RequestClosed(request, outcome) => Data::RequestClosed(wire_request(request, outcome.as_str())),
     }
 }
 
@@ -112,6 +116,14 @@ fn read_occupant(occupant: &proto::Occupant) -> Decoded<EventOccupant> {
 
 fn read_affiliation(name: &str) -> Decoded<Affiliation> {
     Affiliation::parse(name).ok_or_else(|| Undecodable::lacks("a known affiliation"))
+}
+
+fn wire_request(request: &EventRequest, outcome: &str) -> proto::Request {
+    proto::Request { jid: request.jid.to_string(), nick: request.nick.to_string(), outcome: outcome.to_owned() }
+}
+
+fn read_request(request: &proto::Request) -> EventRequest {
+    EventRequest { jid: BareJid::from_stored(&request.jid), nick: Nick::from_stored(&request.nick) }
 }
 
 fn wire_config(room: &EventConfig) -> proto::Config {

@@ -4,6 +4,7 @@ mod change;
 mod configuration;
 mod invitations;
 mod items;
+mod join_requests;
 mod looks;
 mod trimming;
 
@@ -18,6 +19,7 @@ use crate::wire::{Decoded, Undecodable, account_steps, events, full_jid, session
 use change::{decode_change, encode_change};
 pub(super) use configuration::{decode_config, encode_config};
 pub(super) use invitations::{decode_invited, decode_token, encode_invited, encode_token};
+pub(super) use join_requests::{decode_join_request, decode_outcome, encode_join_request};
 pub(super) use trimming::{decode_trimming, encode_trimming};
 
 #[allow(missing_docs)]

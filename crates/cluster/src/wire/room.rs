@@ -10,8 +10,8 @@ use conclave_muc::versions::{
     AffiliationVersions, Follows, ListVersion, PresenceChange, PresenceVersions, Reaffiliated, Versions,
 };
 use conclave_muc::{
-    Actor, Affiliate, Affiliation, ClockTime, Expiry, Granted, Hat, KeptArchive, Moderated, Muted, Occupant, PostId, RecentLine,
-    Role, RoomState, RoomTombstone, Seat, SlowedSender, Subject, VCard,
+    Actor, Affiliate, Affiliation, ClockTime, Expiry, Granted, Hat, JoinRequest, KeptArchive, Moderated, Muted, Occupant, PostId,
+    RecentLine, Role, RoomState, RoomTombstone, Seat, SlowedSender, Subject, VCard,
 };
 use conclave_xmpp::{Attachment, BareJid, Fragment, Nick, Session, Timestamp};
 use prost::Message;
@@ -74,6 +74,7 @@ pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<(BareJid, RoomState)> {
         post_ids: Default::default(),
         remote_lines: Default::default(),
         invitations: Default::default(),
+        join_requests: Default::default(),
         moderated: Default::default(),
         affiliates: Default::default(),
         occupants: Default::default(),
@@ -202,6 +203,14 @@ pub(crate) fn encode_invited(invited: &Invited) -> Vec<u8> {
 
 pub(crate) fn decode_invited(bytes: &[u8]) -> Decoded<Invited> {
     Message::decode(bytes).map(log::decode_invited).map_err(Undecodable::garbled)
+}
+
+pub(crate) fn encode_join_request(request: &JoinRequest) -> Vec<u8> {
+    log::encode_join_request(request).encode_to_vec()
+}
+
+pub(crate) fn decode_join_request(bytes: &[u8]) -> Decoded<JoinRequest> {
+    log::decode_join_request(Message::decode(bytes).map_err(Undecodable::garbled)?)
 }
 
 pub(crate) fn encode_subject(subject: &Subject) -> Vec<u8> {

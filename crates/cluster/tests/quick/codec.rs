@@ -55,6 +55,7 @@ fn entries_survive_their_encoding() {
         .chain(crate::samples::changes_of_level_13())
         .chain(crate::samples::trims())
         .chain(crate::samples::account_mutes())
+        .chain(crate::samples::request_changes())
         .chain(crate::samples::assigned_joins())
         .chain([crate::samples::registration_through_domain()])
     {

@@ -23,6 +23,7 @@ mod gateway_election;
 mod gateway_ghosts;
 mod gone;
 mod guards;
+mod join_requests;
 mod letters;
 mod levels;
 mod lives;

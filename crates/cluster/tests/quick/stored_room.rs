@@ -163,6 +163,7 @@ fn stanza() -> impl Strategy<Value = String> {
         ("reservednick", "1"),
         ("publicroom", "1"),
         ("keeparchive", "1"),
+        ("joinrequests", "1"),
         ("slow_mode_duration", "1"),
         ("slow_mode_duration", "0"),
     ]);

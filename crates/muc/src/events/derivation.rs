@@ -8,12 +8,13 @@ use std::sync::Arc;
 use compact_str::CompactString;
 use conclave_xmpp::{BareJid, Nick};
 
-use super::{EventConfig, EventData, EventOccupant, SentMessage};
+use super::{EventConfig, EventData, EventOccupant, EventRequest, SentMessage};
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Entry, Retracted, Said};
 use crate::config::RoomConfig;
 use crate::effect::{Audience, Effect, What};
 use crate::features::archive::is_archived;
+use crate::features::join_requests::{JoinRequest, RequestOutcome};
 use crate::occupant::Occupant;
 use crate::role::Role;
 use crate::room::{Room, RoomState};
@@ -110,6 +111,24 @@ fn differences(before: &Room, after: &Room) -> Vec<EventData> {
     let reaffiliated: BTreeSet<&BareJid> = after.derived.index.changed.iter().collect();
     events.extend(reaffiliated.into_iter().filter_map(|jid| affiliation_event(before, after, jid)));
     events.extend(occupant_events(before, after));
+    events.extend(request_events(before, after));
+    events
+}
+
+fn request_events(before: Option<&RoomState>, after: &RoomState) -> Vec<EventData> {
+    let mut events = Vec::new();
+    if before.is_some_and(|before| before.join_requests.ptr_eq(&after.join_requests)) {
+        return events;
+    }
+    let described = |request: &JoinRequest| EventRequest { jid: request.jid.clone(), nick: request.nick.clone() };
+
+    for old in before.into_iter().flat_map(RoomState::waiting_requests) {
+        let outcome = after.join_requests.get(&old.jid).map_or(Some(RequestOutcome::Deleted), |new| new.outcome);
+        events.extend(outcome.map(|outcome| EventData::RequestClosed(described(old), outcome)));
+    }
+
+    let is_new = |request: &&JoinRequest| before.is_none_or(|before| !before.join_requests.contains_key(&request.jid));
+    events.extend(after.waiting_requests().filter(is_new).map(described).map(EventData::RequestCreated));
     events
 }
 

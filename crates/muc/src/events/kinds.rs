@@ -1,5 +1,7 @@
 //! The kinds of event, among which the setting `events` chooses.
 
+use conclave_xmpp::Feature;
+
 use crate::backend_settings::ALL;
 
 /// A kind of event. The numbers are stored, as the bits of [`EventKinds`].
@@ -15,11 +17,13 @@ pub enum EventKind {
     RoomCreated = 6,
     RoomChanged = 7,
     RoomDestroyed = 8,
+    RequestCreated = 9,
+    RequestClosed = 10,
 }
 
 impl EventKind {
     /// All kinds.
-    pub const ALL: [EventKind; 9] = [
+    pub const ALL: [EventKind; 11] = [
         EventKind::MessageSent,
         EventKind::MessageRetracted,
         EventKind::OccupantJoined,
@@ -29,6 +33,8 @@ impl EventKind {
         EventKind::RoomCreated,
         EventKind::RoomChanged,
         EventKind::RoomDestroyed,
+        EventKind::RequestCreated,
+        EventKind::RequestClosed,
     ];
 
     /// The kind's name in the setting and in the API.
@@ -43,6 +49,16 @@ impl EventKind {
             EventKind::RoomCreated => "room.created",
             EventKind::RoomChanged => "room.changed",
             EventKind::RoomDestroyed => "room.destroyed",
+            EventKind::RequestCreated => "request.created",
+            EventKind::RequestClosed => "request.closed",
+        }
+    }
+
+    /// An older node cannot parse a setting that has the kind.
+    pub fn needs(self) -> Feature {
+        match self {
+            EventKind::RequestCreated | EventKind::RequestClosed => Feature::JoinRequests,
+            _ => Feature::EventFeed,
         }
     }
 

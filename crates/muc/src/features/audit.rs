@@ -97,8 +97,7 @@ pub(crate) fn apply(room: &mut Room, moderation: &Moderation, entry: &Entry) -> 
     let address = room.jid().clone();
     let actor = moderation.actor.as_ref().filter(|_| moderation.is_noted);
     let (Some(actor), Some(existing)) = (actor, room.existing.as_deref_mut()) else { return admin::apply(room, moderation) };
-    // Continue numbering from the newest record. The moderation log never drops that record, so no number is reused.
-    let mut last = existing.moderated.iter().last().map_or(0, |last| last.number);
+    let mut last = last_number(existing);
     let mut effects = Vec::new();
     for item in &moderation.items {
         let news = news(existing, item, |jid, given| {
@@ -112,10 +111,35 @@ pub(crate) fn apply(room: &mut Room, moderation: &Moderation, entry: &Entry) -> 
         // The next item may repeat or undo this one. So apply this item now, before the next is compared with the room.
         effects.extend(admin::apply_item(&address, existing, item, Some(actor)));
     }
+    drop_oldest(existing);
+    effects
+}
+
+/// Records that an admin has declined the request of `jid` to join.
+pub(crate) fn note_decline(existing: &mut RoomState, jid: &BareJid, actor: &Actor, time: Timestamp) {
+    let number = last_number(existing) + 1;
+    existing.moderated.enqueue_mut(Arc::new(Moderated {
+        number,
+        time,
+        actor: actor.clone(),
+        jid: jid.clone(),
+        nick: None,
+        given: Granted::Affiliation(Affiliation::None),
+        reason: Some("the request to join was declined".to_owned()),
+        until: None,
+    }));
+    drop_oldest(existing);
+}
+
+/// The moderation log never drops its newest record, so no number is reused.
+fn last_number(existing: &RoomState) -> u64 {
+    existing.moderated.iter().last().map_or(0, |last| last.number)
+}
+
+fn drop_oldest(existing: &mut RoomState) {
     while existing.moderated.len() > KEPT_MAX {
         existing.moderated.dequeue_mut();
     }
-    effects
 }
 
 /// The moderation log's record for `item`; `None` if `item` changes nothing. Clients often resubmit unchanged items (§9.8).

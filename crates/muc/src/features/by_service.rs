@@ -7,8 +7,8 @@ use conclave_xmpp::{BareJid, Element, Feature, Iq, Nick, ns};
 
 use crate::affiliation::Affiliation;
 use crate::features::{
-    account_mute, affiliation_change, announcement, archive, create, idle, import, invitation, membership_dates, occupant_avatar,
-    offline_copies, preview, role_change, service_retraction, teams,
+    account_mute, affiliation_change, announcement, archive, create, idle, import, invitation, join_requests, membership_dates,
+    occupant_avatar, offline_copies, preview, role_change, service_retraction, teams,
 };
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq, RoomRequest};
@@ -49,6 +49,7 @@ pub(crate) fn decide(
         "unmute" => account_mute::decide_unmute(iq),
         "avatar" => Ok(occupant_avatar::decide(iq)),
         "invite" => invitation::decide(iq),
+        "approve" | "decline" => join_requests::answering::decide_for_service(iq),
         "destroy" => idle::destroy(room, asked, context),
         _ => Err(Refusal::service_unavailable("the room does not support this request")),
     }

@@ -4,7 +4,7 @@
 use conclave_xmpp::{BareJid, Jid};
 
 use crate::change::Change;
-use crate::features::{affiliation_change, hats, invite_token, inviters, timed};
+use crate::features::{affiliation_change, hats, invite_token, inviters, join_requests, timed};
 use crate::role::Role;
 use crate::room::Room;
 
@@ -14,7 +14,7 @@ const CHECKED_MAX: usize = 16;
 impl Room {
     /// The next change that removes a deleted account from the room; `None` when nothing is left. Successive changes (1) end its
     /// timed mute, (2) remove its affiliation or ban, its reserved nick and its seats, (3) remove its hats, (4) forget the
-    /// invitations from and to it, and (5) revoke its invite tokens.
+    /// invitations from and to it, (5) revoke its invite tokens, and (6) drop its request to join.
     pub fn forgetting(&self, account: &BareJid) -> Option<Change> {
         let change = self.next_removal(account)?;
         debug_assert!(
@@ -34,6 +34,7 @@ impl Room {
         known.extend(existing.hats.values().flat_map(|hat| &hat.wearers));
         known.extend(existing.invitations.values().flat_map(|invited| [&invited.inviter, &invited.invitee]));
         known.extend(existing.invite_tokens.iter().map(|token| &token.creator));
+        known.extend(existing.join_requests.keys());
         known.into_iter().map(|account| &**account).collect()
     }
 
@@ -52,7 +53,8 @@ impl Room {
         if roles.is_empty() && !existing.affiliates.contains_key(&listed) {
             return hats::forgetting(existing, account)
                 .or_else(|| inviters::forgetting(existing, account))
-                .or_else(|| invite_token::forgetting(existing, account));
+                .or_else(|| invite_token::forgetting(existing, account))
+                .or_else(|| join_requests::forgetting(existing, account));
         }
         Some(affiliation_change::revocation(&listed, "the account was deleted", roles))
     }

@@ -10,6 +10,7 @@ use conclave_xmpp::{Condition, ErrorKind, Feature, Nick, Stanza};
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Join};
 use crate::consent::{Consultation, Guard, Purpose, Question, Requested, Verdict};
+use crate::features::join_requests::RequestChange;
 use crate::features::{nickname, retraction};
 use crate::message_view::MessageView;
 use crate::occupant::Occupant;
@@ -133,12 +134,14 @@ fn requested_join(room: &Room, change: &Change, request: &RoomRequest) -> Option
         Change::Join(Join { nick, .. }) | Change::Register { nick, .. } => nick,
         Change::Admit(admission) => &admission.join.nick,
         Change::Rename(rename) => &rename.to,
+        Change::Request(RequestChange::Made(asked)) => &asked.nick,
         _ => return None,
     };
 
-    // A registration outlasts the seat, so it needs a yes of its own.
+    // A registration or a request to join outlasts the seat, so it needs a yes of its own.
     let existing = room.existing.as_deref();
-    let is_new = matches!(change, Change::Register { .. }) || existing.is_none_or(|existing| must_ask(existing, request, nick));
+    let is_new = matches!(change, Change::Register { .. } | Change::Request(_))
+        || existing.is_none_or(|existing| must_ask(existing, request, nick));
 
     let jid = request.session.jid.to_bare();
     let affiliation = existing.map_or(Affiliation::None, |existing| existing.affiliation(&jid));

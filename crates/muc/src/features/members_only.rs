@@ -70,6 +70,9 @@ pub(crate) fn check(existing: &RoomState, jid: &BareJid, authority: Affiliation,
     }
 
     let refusal = match existing.config.members_only {
+        _ if existing.config.takes_requests => {
+            Refusal::registration_required("§7.2.6: you must be a member of this room; register with it to ask its admins")
+        }
         true => Refusal::registration_required("§7.2.6: this room is for members only"),
         false => site_only::refusal(),
     };

@@ -62,6 +62,7 @@ impl Change {
             | Change::Reaffirm(_)
             | Change::Unmute(_)
             | Change::Unregister { .. }
+            | Change::Request(_)
             | Change::Destroy(_)
             | Change::VCard(_)
             | Change::Hat(_)

@@ -28,6 +28,7 @@
 //! | XEP-0357 | which talk wakes absent members | `absent_members` |
 //! | XEP-0452 | messages that mention absent members | `mention` |
 //! | §7.10 | registration | `register` |
+//! | §7.10, §9.9 | requests to join | `join_requests` |
 //! | §7.13, §8.6 | requests for voice | `voice_request` |
 //! | §7.14, §11.1 | leaving | `leave` |
 //! | §8.2-8.5, §9.6-9.8 | roles | `role_change` |
@@ -101,6 +102,7 @@ pub(crate) mod invite_token;
 pub(crate) mod inviters;
 pub mod iq_relay;
 pub(crate) mod join;
+pub(crate) mod join_requests;
 pub(crate) mod leave;
 pub(crate) mod listed;
 pub(crate) mod mediated_invitation;

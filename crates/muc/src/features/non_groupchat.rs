@@ -1,7 +1,8 @@
-//! Non-groupchat messages to the room's bare JID: invitations, declines and voice requests.
+//! Non-groupchat messages to the room's bare JID: invitations, declines, voice requests, and answers to requests to join.
 
 use conclave_xmpp::{Condition, Element, Message as MessageStanza, ns};
 
+use crate::features::join_requests::answering;
 use crate::features::{decline, mediated_invitation, voice_request};
 use crate::refusal::Refusal;
 use crate::request::RoomMessage;
@@ -17,7 +18,7 @@ pub(crate) fn decide(sent: &RoomMessage) -> Result<Outcome, Refusal> {
         return decline::decide(sent, declined);
     }
     if let Some(form) = stanza.payloads.iter().find(|payload| payload.is("x", ns::DATA)) {
-        return voice_request::decide(sent, form);
+        return if answering::is_answer(form) { answering::decide_form(sent, form) } else { voice_request::decide(sent, form) };
     }
     room.must_be_occupant(&request.session)?;
     let text = "a message to the room must be of type groupchat, unless it is an invitation, a decline or a voice request";

@@ -5,6 +5,7 @@ use conclave_xmpp::{BareJid, Feature, Iq, Presence, Stanza, ns};
 use crate::change::{Change, Item};
 use crate::config::{RoomConfig, short_name};
 use crate::features::join;
+use crate::features::join_requests::RequestChange;
 use crate::occupant::Occupant;
 use crate::request::{Context, RoomRequest, Service};
 use crate::role::Role;
@@ -110,6 +111,7 @@ fn sentence(room: &BareJid, existing: &RoomState, change: Option<&Change>, actio
         (Some(Change::Configure(_)), _) => "submit the configuration of",
         (Some(Change::Join(_)), _) => "join",
         (Some(Change::Invite(_)), _) => "invite people into",
+        (Some(Change::Request(_)), _) => "decline a request to join",
         (Some(Change::Retract(_)), _) => "retract a message in",
         (Some(Change::Destroy(_)), _) => "destroy",
         (Some(Change::Token(_)), _) => "change the invite tokens of",
@@ -148,10 +150,11 @@ fn described(existing: &RoomState, change: &Change) -> Option<(&'static str, Vec
         Change::Token(_) => ("change_invite_tokens", Vec::new()),
         Change::VCard(_) => ("set_room_avatar", Vec::new()),
         Change::Hat(_) => ("change_hats", Vec::new()),
+        Change::Request(RequestChange::Declined { jid, .. }) => ("decline_request", vec![format!("jid={:?}", jid.as_str())]),
 
         Change::Admit(_) | Change::Leave(_) | Change::Presence(_) | Change::Rename(_) | Change::Reaffirm(_) => return None,
         Change::Message(_) | Change::Subject { .. } | Change::Private(_) => return None,
-        Change::Register { .. } | Change::Unregister { .. } => return None,
+        Change::Register { .. } | Change::Unregister { .. } | Change::Request(_) => return None,
 
         Change::Announce(_) | Change::Create(_) => return None,
         Change::Import(_) | Change::ImportSubject(_) | Change::ImportDates(_) => return None,

@@ -1,4 +1,5 @@
-//! Registering with a room (XEP-0045 §7.10): an account that has an affiliation reserves a nick.
+//! Registering with a room (XEP-0045 §7.10): an account that has an affiliation reserves a nick. Any other asks to join, if
+//! the room takes requests.
 
 use conclave_xmpp::{BareJid, DataForm, Element, Feature, Field, FieldKind, FormError, FormKind, IqKind, Nick, ns};
 
@@ -6,12 +7,12 @@ use crate::affiliation::{Affiliate, Affiliation};
 use crate::change::{Change, Moderation};
 use crate::config::{ConfigField, show_boolean};
 use crate::effect::{Effect, Shown};
-use crate::features::{admin, affiliation_change, domain_members, nickname, offline_copies, presence};
+use crate::features::{admin, affiliation_change, domain_members, join_requests, nickname, offline_copies, presence};
 use crate::refusal::Refusal;
 use crate::request::RoomIq;
 use crate::room::{Outcome, Room, RoomState};
 
-const NICK_VAR: &str = "muc#register_roomnick";
+pub(super) const NICK_VAR: &str = "muc#register_roomnick";
 
 pub(crate) const ENFORCE: ConfigField = ConfigField {
     var: "muc#roomconfig_reservednick",
@@ -28,6 +29,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let jid = existing.as_listed(&request.session.jid.to_bare());
     match existing.affiliation(&jid) {
         Affiliation::Outcast => return Err(Refusal::forbidden("§7.10: you are banned from this room")),
+        Affiliation::None if existing.config.takes_requests => return join_requests::asking::decide(iq, jid),
         Affiliation::None => return Err(Refusal::registration_required("§7.10: only affiliated users may register here")),
         _ => {}
     }
@@ -88,13 +90,13 @@ fn form(iq: &RoomIq, jid: &BareJid) -> Element {
 }
 
 /// `None` if the client cancels the form.
-fn submitted_form(query: &Element) -> Result<Option<DataForm>, Refusal> {
+pub(super) fn submitted_form(query: &Element) -> Result<Option<DataForm>, Refusal> {
     let x = query.child("x", ns::DATA).ok_or_else(|| Refusal::bad_request("§7.10: the form is missing"))?;
     let form = DataForm::submitted(x, ns::MUC_REGISTER)?;
     Ok((form.kind != FormKind::Cancel).then_some(form))
 }
 
-fn nick_in(form: &DataForm) -> Result<Nick, Refusal> {
+pub(super) fn nick_in(form: &DataForm) -> Result<Nick, Refusal> {
     let field = form.get(NICK_VAR)?.ok_or_else(|| FormError::new(NICK_VAR, "is required"))?;
     match field.value()? {
         "" => Err(FormError::new(NICK_VAR, "is required").into()),

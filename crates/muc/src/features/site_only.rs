@@ -59,6 +59,13 @@ pub(crate) fn check(room: &Room, request: &RoomRequest, service: &Service) -> Re
     let is_for_room = iq.is_request() && iq.head.to.as_ref().is_none_or(|to| to.resource().is_none());
     let is_open = iq.payload().is_some_and(|payload| matches!(payload.namespace(), ns::DISCO_INFO | ns::PING));
 
+    // An outcast must get the same refusal as at the door.
+    let is_registration = iq.payload().is_some_and(|payload| payload.namespace() == ns::REGISTER);
+    let may_ask = || existing.config.takes_requests && existing.affiliation(&request.session.jid.to_bare()) == Affiliation::None;
+    if is_registration && may_ask() {
+        return Ok(());
+    }
+
     if is_for_room && !is_open && existing.is_hidden_from(&request.session.jid, service) {
         return Err(refusal());
     }

@@ -13,6 +13,7 @@ use crate::affiliation::Affiliation;
 use crate::change::{Change, Item, Mute, Unmute};
 use crate::clock::{ClockTime, Expiry};
 use crate::effect::Effect;
+use crate::features::join_requests::closing;
 use crate::features::{affiliation_change, guard, role_change};
 use crate::occupant::Occupant;
 use crate::refusal::Refusal;
@@ -135,19 +136,22 @@ pub(crate) fn note_role(existing: &mut RoomState, nick: &Nick, role: Role, mute:
 }
 
 impl Room {
-    /// When the next timed ban or mute expires.
+    /// When the next timed ban or mute expires, or a request to join is due.
     pub fn next_end(&self) -> Option<ClockTime> {
         let existing = self.existing.as_deref()?;
         let ban = existing.derived.index.ban_ends.first().map(|(end, _)| *end);
-        ban.into_iter().chain(existing.muted.values().map(|muted| muted.until.clock)).min()
+        ban.into_iter().chain(existing.muted.values().map(|muted| muted.until.clock)).chain(closing::next_end(existing)).min()
     }
 
-    /// The change that lifts an expired ban or mute; `None` if none has expired.
+    /// The change that ends an expired ban, request to join or mute; `None` if none has expired.
     pub fn ended(&self, now: ClockTime) -> Option<Change> {
         let existing = self.existing.as_deref()?;
         if let Some((_, jid)) = existing.derived.index.ban_ends.first().filter(|(end, _)| *end <= now) {
             // Lifting a ban changes no roles (hence `Vec::new()`), because a banned user is not in the room.
             return Some(affiliation_change::revocation(jid, "the time of the ban is over", Vec::new()));
+        }
+        if let Some(change) = closing::expired(existing, now) {
+            return Some(change);
         }
         let (jid, _) = existing.muted.iter().find(|(_, muted)| muted.until.clock <= now)?;
         Some(unmuted(existing, jid))

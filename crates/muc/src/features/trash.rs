@@ -74,8 +74,10 @@ impl Room {
         let Some(existing) = self.existing.as_deref() else { return 0 };
         let items = existing.affiliates.size() + existing.hats.size() + existing.moderated.len() + existing.invitations.size();
         let vcard_bytes = existing.vcard.as_ref().map_or(0, |vcard| vcard.content.as_str().len());
+        let request_bytes: u64 = existing.join_requests.values().map(|request| ITEM_BYTES + request.text.len() as u64).sum();
 
         ROOM_BYTES
+            + request_bytes
             + items as u64 * ITEM_BYTES
             + (existing.derived.index.bytes + existing.derived.history_bytes + vcard_bytes) as u64
     }

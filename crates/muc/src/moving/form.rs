@@ -16,7 +16,7 @@ const ARCHIVING: &str = "enablearchiving";
 const WHISPERS_OF_VISITORS: &str = "allow_private_messages_from_visitors";
 
 /// Fields of other servers or of a higher feature level, each with a value that loses nothing, because Conclave behaves like that anyway.
-const NEUTRAL: [(&str, &str); 11] = [
+const NEUTRAL: [(&str, &str); 12] = [
     ("allow_query_users", "1"),
     ("allow_subscription", "0"),
     ("allow_visitor_nickchange", "1"),
@@ -25,6 +25,7 @@ const NEUTRAL: [(&str, &str); 11] = [
     ("archivesincemembership", "0"),
     ("captcha_protected", "0"),
     ("enable_hats", "0"),
+    ("joinrequests", "0"),
     ("siteonly", "default"),
     ("voice_request_min_interval", "1800"),
     ("{xmpp:prosody.im}muc#allow_modpm", "0"),

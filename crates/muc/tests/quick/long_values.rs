@@ -12,6 +12,10 @@ use crate::stage::{JOIN, Stage, admin, configure, join};
 type Row = (&'static str, usize, fn(&mut Stage, usize) -> String);
 
 const LIMITS: &[Row] = &[
+    ("the text of a request to join may have at most N characters", 500, |stage, n| {
+        stage.play(&configure(&[("muc#roomconfig_joinrequests", "1")]));
+        stage.play(&crate::asking_to_join::ask_with("bob", "Bob", &text(n)))
+    }),
     ("a nickname may have at most N characters", 128, |stage, n| stage.play(&join("bob", &text(n)))),
     ("a nickname may have at most N characters", 128, |_, n| Stage::new().play(&join("bob", &text(n)))),
     ("a nickname may have at most N characters", 128, |stage, n| stage.play(&format!("ann: <presence to='r@c/{}'/>", text(n)))),

@@ -5,6 +5,7 @@
 mod account_mutes;
 mod archive;
 mod asking_for_voice;
+mod asking_to_join;
 mod audit;
 mod avatars;
 mod bouncing;

@@ -1,5 +1,5 @@
 //! Nobody gets more than was granted, by any order of events. Random steps run on a room and on a model of the manual's rules. After
-//! each step, both must agree on who may enter, speak and read.
+//! each step, both must agree on who may enter, speak and read, and on who waits for an admin.
 
 mod model;
 mod product;
@@ -30,6 +30,7 @@ struct Rights {
     readable: usize,
     role: Role,
     affiliation: Affiliation,
+    is_waiting: bool,
 }
 
 fn compare(steps: Vec<Step>) -> Result<(), TestCaseError> {

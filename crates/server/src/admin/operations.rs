@@ -22,6 +22,7 @@ pub mod feed;
 pub mod files;
 pub mod invitation_preview;
 pub mod invitations;
+pub mod join_requests;
 pub mod lockouts;
 pub mod logins;
 pub mod message_moves;
@@ -135,6 +136,9 @@ protocol::requests! {
     "room_options": rooms::RoomOptions => rooms::OptionLines as "options";
     "room_affiliations": affiliations::RoomAffiliations => Page<AffiliationLine> as "affiliations";
     "room_affiliate": affiliations::RoomAffiliate => RoomChanged as "room_changed";
+    "room_requests": join_requests::RoomRequests => Page<join_requests::RequestLine> as "requests";
+    "room_approve": join_requests::RoomApprove => RoomChanged as "room_changed";
+    "room_decline": join_requests::RoomDecline => RoomChanged as "room_changed";
     "room_occupants": occupants::RoomOccupants => Page<OccupantLine> as "occupants";
     "room_mute": mutes::RoomMute => RoomChanged as "room_changed";
     "room_unmute": mutes::RoomUnmute => RoomChanged as "room_changed";
@@ -196,6 +200,7 @@ pub(crate) fn calls() -> Vec<Call> {
     let lists = [
         rooms::calls,
         affiliations::calls,
+        join_requests::calls,
         occupants::calls,
         mutes::calls,
         archive::calls,

@@ -14,6 +14,7 @@ use clap::Subcommand;
 use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::affiliations::{RoomAffiliate, RoomAffiliations, RoomModerations};
 use crate::admin::operations::archive::{RoomMessage, RoomMessages, RoomRetract};
+use crate::admin::operations::join_requests::{RoomApprove, RoomDecline, RoomRequests};
 use crate::admin::operations::messages::{RoomInvite, RoomSay};
 use crate::admin::operations::mutes::{RoomMute, RoomUnmute};
 use crate::admin::operations::occupants::{RoomKick, RoomOccupants, RoomRole};
@@ -61,6 +62,12 @@ pub enum RoomCommand {
     Affiliations(WithJson<RoomAffiliations>),
     /// Set a user's affiliation with a room
     Affiliate(RoomAffiliate),
+    /// List the requests to join a room that wait for an answer
+    Requests(WithJson<RoomRequests>),
+    /// Approve a request to join; the applicant becomes a member, and is told
+    Approve(RoomApprove),
+    /// Decline a request to join; the applicant is told, and can ask again
+    Decline(RoomDecline),
     /// List the occupants of a room
     Occupants(WithJson<RoomOccupants>),
     /// Set the role of an occupant
@@ -132,6 +139,9 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<RoomCommand>, out: &mut impl Wr
         RoomCommand::Affiliate(set) => {
             change(node, &set, &format!(": the affiliation of {} is {} now", set.jid, set.affiliation))
         }
+        RoomCommand::Requests(WithJson { request, form }) => lists::requests(&request, node, &form),
+        RoomCommand::Approve(approve) => change(node, &approve, &format!(": {} is a member now", approve.jid)),
+        RoomCommand::Decline(decline) => change(node, &decline, &format!(": the request of {} is declined", decline.jid)),
         RoomCommand::Occupants(WithJson { request, form }) => lists::occupants(&request, node, &form),
         RoomCommand::Role(set) => change(node, &set, &format!(": the role of {} is {} now", set.nick, set.role)),
         RoomCommand::Mute(mute) => change(node, &mute, &format!(": {} is muted", mute.jid)),

@@ -61,6 +61,7 @@ const FILES: &[File] = embed![
     "pages/room.js",
     "pages/room_actions.js",
     "pages/room_options.js",
+    "pages/room_requests.js",
     "pages/rooms.js",
     "pages/settings.js",
     "pages/spreadsheet.js",

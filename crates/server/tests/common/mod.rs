@@ -167,6 +167,16 @@ pub fn join(room: &str, nick: &str) -> String {
     format!("<presence to='{room}@conference.localhost/{nick}'><x xmlns='http://jabber.org/protocol/muc'/></presence>")
 }
 
+/// A request to join `hall`. A component names its `sender`.
+pub fn ask_to_join(sender: Option<&str>, nick: &str, text: &str) -> String {
+    let from = sender.map(|sender| format!(" from='{sender}'")).unwrap_or_default();
+    format!(
+        "<iq type='set' id='ask' to='hall@conference.localhost'{from}><query xmlns='jabber:iq:register'>\
+         <x xmlns='jabber:x:data' type='submit'><field var='muc#register_roomnick'><value>{nick}</value></field>\
+         <field var='muc#register_faqentry'><value>{text}</value></field></x></query></iq>"
+    )
+}
+
 /// The text after the first `from`, up to the next `to`.
 #[track_caller]
 pub fn between(text: &str, from: &str, to: &str) -> String {

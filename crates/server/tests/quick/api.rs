@@ -5,6 +5,7 @@ mod announcements;
 mod archive;
 mod audit;
 mod groups;
+mod join_requests;
 mod names;
 mod operating;
 mod posts;

@@ -45,7 +45,7 @@ fn people_who_run_the_service_can_do_everything_without_a_client() {
         conclave: garden@conference.localhost: the room already exists
         (failed)
         > room create hill colour=red
-        conclave: hill@conference.localhost: colour is not a room configuration field; valid fields are roomname, roomdesc, lang, persistentroom, publicroom, membersonly, allowinvites, getmemberlist, passwordprotectedroom, roomsecret, maxusers, moderatedroom, whois, presencebroadcast, allowpm, forwardmentions, changesubject, slow_mode_duration, historylength, defaulthistorymessages, enablearchiving, archivedays, archivemessages, keeparchive, archivesincemembership, reservednick, showoccupants, contactjid, logs, guests, siteonly
+        conclave: hill@conference.localhost: colour is not a room configuration field; valid fields are roomname, roomdesc, lang, persistentroom, publicroom, membersonly, allowinvites, getmemberlist, passwordprotectedroom, roomsecret, maxusers, moderatedroom, whois, presencebroadcast, allowpm, forwardmentions, changesubject, slow_mode_duration, historylength, defaulthistorymessages, enablearchiving, archivedays, archivemessages, keeparchive, archivesincemembership, reservednick, showoccupants, contactjid, logs, guests, siteonly, joinrequests
         (failed)
         > room set garden roomdesc=Tea whois=anyone
         garden@conference.localhost changed; before: roomdesc, whois=moderators

@@ -7,7 +7,7 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use crate::chromium::Chromium;
-use crate::common::DevServer;
+use crate::common::{DevServer, ask_to_join};
 use crate::screen::{Screen, on_both_screens};
 
 const NOTICE: &str = "#notice";
@@ -17,6 +17,7 @@ const ERROR: &str = "dialog .banner.bad";
 on_both_screens!(
     an_action_on_a_person_finds_the_person,
     no_invitation_ends_in_silence,
+    the_admin_answers_requests_to_join,
     the_admin_chooses_how_a_staff_list_is_read,
     the_trash_and_errors_speak_the_words_of_the_pages,
     exports_are_read_as_their_programs_save_them,
@@ -108,6 +109,29 @@ fn an_action_on_a_person_finds_the_person(screen: Screen) {
 
     console.visit("People");
     console.page.finds(".badge", "locked out");
+}
+
+fn the_admin_answers_requests_to_join(screen: Screen) {
+    let mut console = Console::open(1, screen);
+    console.run("room set hall joinrequests=1");
+    let mut applicant = console.server.bind("user3", "desk");
+    applicant.ask("<presence/>", "<presence");
+    applicant.ask(&ask_to_join(None, "Paris", "&lt;b>a friend&lt;/b>"), "type='result'");
+
+    console.visit("Rooms");
+    console.page.click("main a", "hall");
+    console.page.finds(".message", "<b>a friend</b>");
+    console.page.click("td button", "Decline");
+    console.page.click("dialog button", "Decline");
+    console.page.sees("No request is waiting");
+    applicant.until("was declined");
+
+    applicant.ask(&ask_to_join(None, "Paris", "once more"), "type='result'");
+    console.page.click("button[aria-label$=requests]", "");
+    console.page.click("td button", "Approve");
+    console.page.click("dialog button", "Approve");
+    console.page.sees_in(NOTICE, "user3@localhost is a member of hall.");
+    applicant.until("code='101'");
 }
 
 fn no_invitation_ends_in_silence(screen: Screen) {

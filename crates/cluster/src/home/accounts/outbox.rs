@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use conclave_accounts::{AccountStep, Content, Envelope, remote};
+use conclave_xmpp::{BareJid, Encoded};
 
 use super::Accounts;
 use crate::delivery::request::RequestKind;
@@ -74,6 +75,11 @@ impl Accounts {
             let batch = RequestKind::Envelopes(home.shared.directory.shard | (to & remote::LANE), envelopes);
             home.start_job(Job::Envelopes(to, Box::new(batch)));
         }
+    }
+
+    /// Puts a message of `room` into the outbox.
+    pub fn post_for_room(&mut self, home: &mut HomeContext, room: &BareJid, to: &BareJid, stanza: Encoded) {
+        self.decide(home, |decision| decision.post_once(room, to, stanza));
     }
 
     /// Sends the envelopes that have waited for the beat.

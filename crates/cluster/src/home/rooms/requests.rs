@@ -10,7 +10,7 @@ use conclave_xmpp::{BareJid, Element, Feature, Session, Stanza, StanzaError};
 
 use super::questions::{Settled, bounced_iq};
 use super::trashed_messages::trashed_target;
-use super::{Rooms, budgets};
+use super::{Rooms, budgets, join_requests};
 use crate::delivery::answer::Verdict;
 use crate::delivery::request::Request;
 use crate::home::Notice;
@@ -90,7 +90,8 @@ impl Rooms {
         let asked = conclave_muc::RoomRequest { revisions, guard, ..request.as_room_request(at, stanza.clone()) };
 
         let teams = AttachedTeams { teams: &home.shared.directory.teams, room: &judged };
-        match judged.decide(&asked, &at_entry).and_then(|outcome| teams.check(outcome)) {
+        let decided = judged.decide(&asked, &at_entry).and_then(|outcome| teams.check(outcome));
+        match decided.and_then(|outcome| join_requests::within_quotas(home, outcome, &context.service)) {
             Ok(Outcome::Send(_)) if is_delivered => home.done(asking),
             Ok(Outcome::Send(_)) if home.replies_with_stanza_id(stanza) => {
                 home.answer_retried_post(room, stanza, &asked, asking, &at_entry)

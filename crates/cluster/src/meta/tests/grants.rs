@@ -91,9 +91,10 @@ fn of_room(room: RoomState) {
         muted: _,
         locked: _,
         locked_until: _,
-        invitations: _, // they route declines, and admit nobody
-        hats: _,        // titles without rights
-        creator: _,     // counts for budgets
+        invitations: _,   // they route declines, and admit nobody
+        join_requests: _, // only an admin's answer admits; a deletion drops them
+        hats: _,          // titles without rights
+        creator: _,       // counts for budgets
 
         // Only those get these whom the room admits, or lets read.
         subject: _,

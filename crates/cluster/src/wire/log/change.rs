@@ -13,6 +13,7 @@ use super::items::{
     decode_affiliation, decode_item, decode_moderation, decode_nick_role, encode_affiliation, encode_item, encode_moderation,
     encode_roles,
 };
+use super::join_requests::{decode_request_change, encode_request_change};
 use super::trimming::{decode_trimming, encode_trimming};
 use super::{Decoded, full_jid, lacks, looks, proto, read_session, session};
 use crate::wire::{archive, room};
@@ -99,6 +100,8 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
             wants_copies: *wants_copies,
         }),
         Change::Unregister { jid } => To::Unregister(jid.to_string()),
+        // No check of `level` is needed: only a room of feature level 22 or later takes requests.
+        Change::Request(change) => To::Request(encode_request_change(change)),
         Change::Configure(configuration) => To::Configure(proto::Configuration {
             config: Some(encode_config(&configuration.config)),
             removed: configuration.removed.iter().map(Nick::to_string).collect(),
@@ -197,6 +200,7 @@ pub(super) fn decode_change(change: proto::entry::Change, jid: &BareJid) -> Deco
             wants_copies: register.wants_copies,
         },
         From::Unregister(jid) => Change::Unregister { jid: BareJid::from_stored(&jid) },
+        From::Request(change) => Change::Request(decode_request_change(change)?),
         From::Configure(configuration) => Change::Configure(change::Configuration {
             config: Box::new(decode_config(configuration.config.ok_or_else(|| lacks("a configuration"))?)?),
             removed: configuration.removed.iter().map(|nick| Nick::from_stored(nick)).collect(),

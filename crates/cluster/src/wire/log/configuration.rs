@@ -30,6 +30,7 @@ pub(crate) fn encode_config(config: &RoomConfig) -> proto::RoomConfig {
         non_anonymous: config.non_anonymous,
         change_subject: config.change_subject,
         allow_invites: config.allow_invites,
+        takes_requests: config.takes_requests,
         allow_pm: allow_pm.into(),
         show_moderators: config.presence_broadcast.moderator,
         show_participants: config.presence_broadcast.participant,
@@ -77,6 +78,7 @@ pub(crate) fn decode_config(config: proto::RoomConfig) -> Decoded<RoomConfig> {
         non_anonymous: config.non_anonymous,
         change_subject: config.change_subject,
         allow_invites: config.allow_invites,
+        takes_requests: config.takes_requests,
         allow_pm,
         presence_broadcast: PresenceBroadcast {
             moderator: config.show_moderators,

@@ -91,10 +91,8 @@ pub(super) fn decode_nick_role(given: proto::NickRole) -> Decoded<(Nick, Role)> 
 }
 
 pub(super) fn encode_moderation(moderation: &change::Moderation, level: u32) -> proto::Moderation {
-    let actor =
-        |actor: &change::Actor| proto::Actor { nick: actor.nick.as_ref().map(Nick::to_string), jid: actor.jid.to_string() };
     proto::Moderation {
-        actor: moderation.actor.as_ref().map(actor),
+        actor: moderation.actor.as_ref().map(encode_actor),
         items: moderation.items.iter().map(|item| encode_item(item, level)).collect(),
     }
 }
@@ -107,7 +105,11 @@ pub(super) fn decode_moderation(moderation: proto::Moderation, is_noted: bool) -
     })
 }
 
-fn decode_actor(actor: proto::Actor) -> Decoded<change::Actor> {
+pub(super) fn encode_actor(actor: &change::Actor) -> proto::Actor {
+    proto::Actor { nick: actor.nick.as_ref().map(Nick::to_string), jid: actor.jid.to_string() }
+}
+
+pub(super) fn decode_actor(actor: proto::Actor) -> Decoded<change::Actor> {
     Ok(change::Actor { nick: actor.nick.as_deref().map(Nick::from_stored), jid: full_jid(&actor.jid)? })
 }
 

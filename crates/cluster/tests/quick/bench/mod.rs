@@ -277,7 +277,9 @@ impl Bench {
                 HomeOutput::Notice(Notice::Bounce(bounce)) => {
                     delivered.push(format!("returned: {}", String::from_utf8_lossy(&bounce.stanza)))
                 }
-                HomeOutput::Job(Job::ReadAccount(_) | Job::Envelopes(..)) | HomeOutput::AwaitBeat => {
+                // Nobody takes them, so they stay in the outbox.
+                HomeOutput::Job(Job::Envelopes(..)) => {}
+                HomeOutput::Job(Job::ReadAccount(_)) | HomeOutput::AwaitBeat => {
                     panic!("this bench has one shard, and no archives of accounts")
                 }
                 HomeOutput::Barrier => delivered.extend(self.run(|replica, out| replica.barrier_ended(true, out))),

@@ -53,7 +53,7 @@ fn each_change_of_a_room_makes_its_events_also_for_hidden_occupants() {
     }
 
     expect![[r#"
-        changed to 9 kinds
+        changed to 11 kinds
         room.created
         affiliation.changed ann@h owner
         occupant.joined ann@h Ann moderator owner

@@ -25,7 +25,7 @@ fn with_events(kinds: &str) -> BackendSettings {
 }
 
 /// A shard with these kinds of event, and a room that Ann has opened.
-fn room_with_events(kinds: &str) -> Bench {
+pub fn room_with_events(kinds: &str) -> Bench {
     room_at_level(kinds, FEATURE_LEVEL)
 }
 
@@ -58,12 +58,12 @@ fn page(bench: &mut Bench, query: FeedQuery) -> ShardPage {
     }
 }
 
-fn now(bench: &mut Bench) -> ShardCursor {
+pub fn now(bench: &mut Bench) -> ShardCursor {
     page(bench, query(FeedStart::Now)).next
 }
 
 /// Reads to the end of the feed, one item at a time, so that every place serves as a cursor.
-fn read_on(bench: &mut Bench, cursor: &mut ShardCursor) -> Vec<String> {
+pub fn read_on(bench: &mut Bench, cursor: &mut ShardCursor) -> Vec<String> {
     let mut lines = Vec::new();
     loop {
         let page = page(bench, FeedQuery { events_max: 1, ..query(FeedStart::After(*cursor)) });
@@ -102,5 +102,7 @@ fn details(data: &EventData) -> String {
             if room.has_password { "with a password" } else { "" }.to_owned()
         }
         EventData::RoomDestroyed => String::new(),
+        EventData::RequestCreated(request) => format!("{} {}", request.jid, request.nick),
+        EventData::RequestClosed(request, outcome) => format!("{} {}", request.jid, outcome.as_str()),
     }
 }

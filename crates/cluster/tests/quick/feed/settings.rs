@@ -87,7 +87,7 @@ fn a_restored_shard_takes_the_settings_of_meta_before_its_first_request() {
     bench.commit();
 
     bench.ask_each("ann", [say("first")]);
-    assert_eq!(read_on(&mut bench, &mut cursor), ["changed to 9 kinds", "message.sent ann@h first"]);
+    assert_eq!(read_on(&mut bench, &mut cursor), ["changed to 11 kinds", "message.sent ann@h first"]);
 }
 
 #[test]

@@ -6,7 +6,7 @@ use conclave_muc::change::*;
 use conclave_muc::config::{AllowPm, PresenceBroadcast};
 use conclave_muc::trimming::{Oldest, Trimming, Waiting};
 use conclave_muc::versions::{Follows, ListVersion, NamedVersions};
-use conclave_muc::{Affiliation, Change, ClockTime, Expiry, Role, RoomConfig, Seat, VCard};
+use conclave_muc::{Affiliation, Change, ClockTime, Expiry, JoinRequest, RequestChange, Role, RoomConfig, Seat, VCard};
 use conclave_xmpp::{Attachment, BareJid, Element, Fragment, FullJid, MessageKind, Nick, Session, Timestamp, ns};
 
 pub fn bare(text: &str) -> BareJid {
@@ -426,6 +426,19 @@ pub fn account_mutes() -> [Change; 2] {
         let item = Item::Mute { jid: bare("a@h"), muted, reason: Some("spam".into()), roles: vec![(nick("A"), Role::Visitor)] };
         Change::Moderate(Moderation { actor: None, items: vec![item], is_noted: true })
     })
+}
+
+/// No home decides them below feature level 22.
+pub fn request_changes() -> [Change; 4] {
+    let until = Expiry { clock: ClockTime(7), shown: Timestamp(9) };
+    let request = JoinRequest { jid: bare("a@h"), nick: nick("A"), text: "hi".into(), asked: Timestamp(3), until, outcome: None };
+    [
+        RequestChange::Made(request.into()),
+        RequestChange::Declined { jid: bare("a@h"), actor: Actor { nick: Some(nick("Ann")), jid: session().jid } },
+        RequestChange::Expired(bare("a@h")),
+        RequestChange::Dropped(bare("a@h")),
+    ]
+    .map(Change::Request)
 }
 
 /// Joins with a role that the backend has assigned. No home decides them below feature level 18.

@@ -48,6 +48,7 @@ impl Model {
             readable: room.filter(|_| is_inside || reads_from_outside).map_or(0, |room| room.readable(user)),
             role,
             affiliation: room.map_or(Affiliation::None, |room| room.affiliation(user)),
+            is_waiting: room.is_some_and(|room| room.applicants.contains(&user)),
         }
     }
 

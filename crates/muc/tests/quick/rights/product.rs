@@ -96,6 +96,7 @@ impl Product {
             readable: self.readable(user),
             role: occupant.map_or(Role::None, |occupant| occupant.role),
             affiliation: self.stage.room.affiliation_of(&user.jid()),
+            is_waiting: self.stage.room.state().is_some_and(|state| state.join_requests.contains_key(&user.jid())),
         }
     }
 
@@ -130,12 +131,14 @@ impl Product {
             Step::Affiliate(user, affiliation) => self.affiliate(user.jid(), affiliation),
             Step::AffiliateDomain(affiliation) => self.affiliate(BareJid::from_stored(User::Ann.jid().domain()), affiliation),
             Step::Register(user) => self.register(user),
+            Step::Approve(user) => self.serve(ServiceRequest::Approve(user.jid())),
+            Step::Decline(user) => self.serve(ServiceRequest::Decline(user.jid())),
             Step::GiveRole(user, role) => {
                 let role = role.as_str().into();
                 self.serve(ServiceRequest::GiveRole { nick: user.nick().into(), role, reason: None, seconds: None });
             }
             Step::Mute(user) => self.serve(ServiceRequest::Mute { jid: user.jid(), seconds: 3600, reason: None }),
-            Step::ExpireMutes => self.commit_all(|stage| stage.room.ended(ClockTime(u64::MAX))),
+            Step::Expire => self.commit_all(|stage| stage.room.ended(ClockTime(u64::MAX))),
             Step::DeleteAccount(user) => {
                 self.held.remove(&user);
                 self.group.remove(&user.jid());
@@ -150,6 +153,7 @@ impl Product {
 
         let update = self.stage.room.follow_teams(self, &USERS.map(User::jid).each_ref(), true, &self.context.service);
         update.changes(USERS.len()).for_each(|change| self.stage.happen(change));
+        self.commit_all(|stage| stage.room.outcome_notice().map(|notice| notice.told));
     }
 
     fn decide(&self, user: User, stanza: &Arc<Stanza>, verdict: Option<Verdict>) -> Option<Outcome> {
@@ -239,6 +243,7 @@ fn form(option: RoomOption) -> RoomOptions {
         RoomOption::Persistent(is_on) => ("persistentroom", is_on.to_string()),
         RoomOption::KeepArchive(is_on) => ("keeparchive", is_on.to_string()),
         RoomOption::ArchiveSinceMembership(is_on) => ("archivesincemembership", is_on.to_string()),
+        RoomOption::JoinRequests(is_on) => ("joinrequests", is_on.to_string()),
         RoomOption::Password(true) => ("roomsecret", "secret".to_owned()),
         RoomOption::Password(false) => ("roomsecret", String::new()),
         RoomOption::Guests(None) => ("guests", "none".to_owned()),

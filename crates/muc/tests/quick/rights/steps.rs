@@ -28,11 +28,14 @@ pub enum Step {
     Affiliate(User, Affiliation),
     /// All users have the same domain.
     AffiliateDomain(Affiliation),
-    /// Registering a nick gives no right, so the model ignores it.
+    /// Registering a nick gives no right. Without an affiliation, it asks to join.
     Register(User),
+    Approve(User),
+    Decline(User),
     GiveRole(User, Role),
     Mute(User),
-    ExpireMutes,
+    /// All mutes and requests expire.
+    Expire,
     DeleteAccount(User),
     /// `group create --room`. There is one group at a time, and it begins with the members of the last.
     CreateGroup,
@@ -64,18 +67,21 @@ pub enum RoomOption {
     Password(bool),
     KeepArchive(bool),
     ArchiveSinceMembership(bool),
+    JoinRequests(bool),
     Guests(Option<Role>),
 }
 
-/// Each sequence favours voice, groups, the domain or nothing. An even mix would seldom get deep into one of them.
+/// Each sequence favours voice, groups, the domain, requests or nothing. An even mix would seldom get deep into one of them.
 pub fn sequence() -> impl Strategy<Value = Vec<Step>> {
     let live = vec![Step::GuardJoins(true), Step::CreateRoom, Step::Configure(RoomOption::Guests(Some(Role::Participant)))];
     let team = vec![Step::AddToGroup(User::Ann), Step::CreateGroup];
+    let asked = vec![Step::CreateGroup, Step::Configure(RoomOption::JoinRequests(true))];
 
     prop_oneof![
         after(live, prop_oneof![8 => of_voice(), 1 => of_room()]),
         after(team.clone(), prop_oneof![2 => of_voice(), 1 => of_groups(), 1 => of_room(), 4 => of_domain()]),
         after(team, prop_oneof![1 => of_voice(), 4 => of_groups(), 2 => of_room()]),
+        after(asked, prop_oneof![2 => of_voice(), 1 => of_groups(), 1 => of_room(), 1 => of_domain(), 6 => of_requests()]),
         after(Vec::new(), prop_oneof![2 => of_voice(), 1 => of_groups(), 3 => of_room()]),
     ]
 }
@@ -116,7 +122,7 @@ fn of_voice() -> impl Strategy<Value = Step> {
         2 => any::<bool>().prop_map(RoomOption::Moderated).prop_map(Step::Configure),
         1 => guests.prop_map(RoomOption::Guests).prop_map(Step::Configure),
         1 => select(&USERS).prop_map(Step::Mute),
-        1 => Just(Step::ExpireMutes),
+        1 => Just(Step::Expire),
     ]
 }
 
@@ -132,6 +138,17 @@ fn of_domain() -> impl Strategy<Value = Step> {
     let affiliation = select(&[Affiliation::Member, Affiliation::Member, Affiliation::None, Affiliation::Outcast]);
 
     prop_oneof![affiliation.prop_map(Step::AffiliateDomain), select(&USERS).prop_map(Step::Register)]
+}
+
+fn of_requests() -> impl Strategy<Value = Step> {
+    prop_oneof![
+        4 => select(&USERS).prop_map(Step::Register),
+        2 => select(&USERS).prop_map(Step::Approve),
+        1 => account().prop_map(Step::Decline),
+        2 => account().prop_map(|user| Step::Affiliate(user, Affiliation::None)),
+        1 => account().prop_map(Step::DeleteAccount),
+        1 => prop::bool::weighted(0.7).prop_map(RoomOption::JoinRequests).prop_map(Step::Configure),
+    ]
 }
 
 fn of_room() -> impl Strategy<Value = Step> {

@@ -103,7 +103,8 @@ impl Stage {
         stage
     }
 
-    /// Plays lines and returns what was sent because of them. `name/resource` names another session of the same account.
+    /// Plays lines and returns what was sent because of them. `name/resource` names another session of the same account, and
+    /// `@domain` a server.
     pub fn play(&mut self, script: &str) -> String {
         for line in script.lines().map(str::trim).filter(|line| !line.is_empty()) {
             let (who, stanza) = line.split_once(": ").expect("name: stanza");
@@ -174,6 +175,21 @@ impl Stage {
     pub fn follow_settings(&mut self) -> String {
         while let Some(change) = self.room.unseating(&self.service) {
             self.happen(change);
+        }
+        std::mem::take(&mut self.out)
+    }
+
+    /// Ends what has expired, and tells the applicants of closed requests, as a home does. Returns what was sent because of that.
+    pub fn tick(&mut self) -> String {
+        let clock = ClockTime(self.now.0);
+        while self.room.next_end().is_some_and(|end| end <= clock) {
+            match self.room.outcome_notice() {
+                Some(notice) => {
+                    self.note(notice.to.as_str(), &notice.stanza);
+                    self.happen(notice.told);
+                }
+                None => self.happen(self.room.ended(clock).unwrap()),
+            }
         }
         std::mem::take(&mut self.out)
     }
@@ -387,7 +403,7 @@ fn full(who: &str) -> FullJid {
     }
     let jid = match who.split_once('/') {
         Some((account, resource)) => format!("{account}@h/{resource}"),
-        None if who.contains('@') => format!("{who}/1"),
+        None if who.contains('@') => format!("{}/1", who.trim_start_matches('@')),
         None => format!("{who}@h/1"),
     };
     FullJid::parse(&jid).unwrap()

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use conclave_cluster::feed::{FeedContent, FeedItem, ShardCursor};
-use conclave_muc::events::{Event, EventData, EventOccupant, SentMessage};
+use conclave_muc::RequestOutcome;
+use conclave_muc::events::{Event, EventData, EventOccupant, EventRequest, SentMessage};
 use conclave_muc::message_view::MessageView;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -72,6 +73,16 @@ enum Data {
         #[serde(skip_serializing_if = "Option::is_none")]
         nick: Option<String>,
     },
+    /// Of `request.created` and `request.closed`
+    #[schemars(title = "JoinRequestChange")]
+    Request {
+        jid: String,
+        /// The nick that the applicant wants
+        nick: String,
+        /// `approved`, `declined`, `expired`, or `deleted` with the account. Absent for `request.created`
+        #[serde(skip_serializing_if = "Option::is_none")]
+        outcome: Option<&'static str>,
+    },
     /// Of `room.created` and `room.changed`
     #[schemars(title = "RoomChange")]
     Room {
@@ -136,6 +147,8 @@ impl Data {
             }
             EventData::RoomCreated(config) | EventData::RoomChanged(config) => Data::Room { options: config.options() },
             EventData::RoomDestroyed => Data::Destroyed {},
+            EventData::RequestCreated(request) => Data::request(request, None),
+            EventData::RequestClosed(request, outcome) => Data::request(request, Some(*outcome)),
         }
     }
 
@@ -143,6 +156,14 @@ impl Data {
         match sent.message.as_deref().map(MessageView::archived) {
             Some(view) => Data::Message(Box::new(view.into())),
             None => Data::Erased { id: sent.id.to_string(), jid: text(&sent.jid), nick: text(&sent.nick), erased: true },
+        }
+    }
+
+    fn request(request: &EventRequest, outcome: Option<RequestOutcome>) -> Data {
+        Data::Request {
+            jid: request.jid.to_string(),
+            nick: request.nick.to_string(),
+            outcome: outcome.map(RequestOutcome::as_str),
         }
     }
 

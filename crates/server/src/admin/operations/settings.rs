@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use conclave_cluster::erasure::Limit;
 use conclave_cluster::meta::{MetaDone, MetaRequest, REPLICAS_MAX, SHARD_REPLICAS, SITE_ONLY_ROOMS};
-use conclave_config::{MORE_SERVICE_DOMAINS, check_in_cluster, check_service_setting, service_keys};
+use conclave_config::{MORE_SERVICE_DOMAINS, check_in_cluster, check_service_setting, service_keys, spelt_out};
 use conclave_muc::BackendSettings;
 use conclave_node::Node;
 use conclave_node::storage::erasure::LISTED_LIMITS;
@@ -89,6 +89,7 @@ impl SetSetting {
         }
 
         let meta = node.cluster.meta().borrow().clone();
+        let value = spelt_out(&key, &value, meta.topology().feature_level());
         let to = check_service_setting(&key, &value).map_err(AdminError::invalid)?;
         check_in_cluster(&key, &to, meta.service(), meta.topology().feature_level()).map_err(AdminError::invalid)?;
         if key == SHARD_REPLICAS

@@ -5,6 +5,7 @@ use crate::admin::call::{CliError, obtain};
 use crate::admin::cluster::utc;
 use crate::admin::node_states::parked::remark;
 use crate::admin::operations::affiliations::{RoomAffiliations, RoomModerations};
+use crate::admin::operations::join_requests::RoomRequests;
 use crate::admin::operations::occupants::RoomOccupants;
 use crate::admin::operations::rooms::{OptionLines, RoomList, RoomOptions, RoomShow};
 use crate::admin::rooms::OptionLine;
@@ -36,6 +37,15 @@ pub(super) fn affiliations(request: &RoomAffiliations, node: &WhichNode, form: &
         let nick = line.nick.as_ref().map_or_else(String::new, |nick| format!(", with the nick {nick}"));
         let reason = line.reason.as_ref().map_or_else(String::new, |reason| format!(" ({reason})"));
         format!("{}: {}{}{nick}{reason}", line.jid, line.affiliation, until(line.until))
+    })
+}
+
+/// Lists the requests to join, as in `tybalt@example.org: as Tybalt, until 2026-10-29 02:00:00 UTC (a cousin of Juliet)`.
+pub(super) fn requests(request: &RoomRequests, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
+    let all = listing::all(node, |after| RoomRequests { after, ..request.clone() })?;
+    listing::print(&all, form, "no request to join this room is waiting", |line| {
+        let text = line.text.as_ref().map_or_else(String::new, |text| format!(" ({text})"));
+        format!("{}: as {},{}{text}", line.jid, line.nick, until(Some(line.until)))
     })
 }
 

@@ -78,7 +78,7 @@ fn calls_have_examples_that_they_take_and_names_of_their_own() {
             assert!(conforms(schema, example), "{}", call.id);
         }
     }
-    assert_eq!(ids.len(), 77);
+    assert_eq!(ids.len(), 80);
 }
 
 #[test]

@@ -11,6 +11,7 @@ use crate::rights::steps::{RoomOption, Step, USERS, User};
 #[derive(Default)]
 pub(super) struct Room {
     pub messages: usize,
+    pub applicants: BTreeSet<User>,
     options: Options,
     is_attached: bool,
     own_affiliations: BTreeMap<User, Affiliation>,
@@ -32,6 +33,7 @@ struct Options {
     password: bool,
     keep_archive: bool,
     archive_since_membership: bool,
+    takes_requests: bool,
     guests: Option<Role>,
 }
 
@@ -181,8 +183,15 @@ impl Room {
                 self.set_role(user, role);
             }
             Step::Mute(user) if !self.is_admin(user) => self.mute(user),
-            Step::ExpireMutes => self.expire_mutes(),
+            Step::Register(user) if self.options.takes_requests && user != User::Guest => _ = self.applicants.insert(user),
+            Step::Approve(user) if self.applicants.contains(&user) => self.affiliate(user, Affiliation::Member),
+            Step::Decline(user) => _ = self.applicants.remove(&user),
+            Step::Expire => {
+                self.applicants.clear();
+                self.expire_mutes();
+            }
             Step::DeleteAccount(user) => {
+                self.applicants.remove(&user);
                 self.own_affiliations.remove(&user);
                 self.seats.remove(&user);
                 self.mutes.remove(&user);
@@ -194,7 +203,7 @@ impl Room {
         }
     }
 
-    /// Updates the group's memberships, and removes all who may no longer be in the room.
+    /// Updates the group's memberships, and removes all who may no longer be in the room. Only the unaffiliated wait.
     pub fn follow(&mut self, group: &BTreeSet<User>) {
         let grants = self.is_attached && self.domain_affiliation != Some(Affiliation::Outcast);
         let members = group.iter().filter(|user| grants && !self.own_affiliations.contains_key(user));
@@ -203,6 +212,9 @@ impl Room {
         for user in USERS {
             if self.due_role(user) == Role::None {
                 self.seats.remove(&user);
+            }
+            if self.affiliation(user) != Affiliation::None {
+                self.applicants.remove(&user);
             }
         }
     }
@@ -216,6 +228,7 @@ impl Room {
             RoomOption::Password(password) => Options { password, ..old },
             RoomOption::KeepArchive(keep_archive) => Options { keep_archive, ..old },
             RoomOption::ArchiveSinceMembership(is_on) => Options { archive_since_membership: is_on, ..old },
+            RoomOption::JoinRequests(takes_requests) => Options { takes_requests, ..old },
             RoomOption::Guests(guests) => Options { guests, ..old },
         };
         if self.is_attached && !new.suit_a_group() {

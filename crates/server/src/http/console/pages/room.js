@@ -8,6 +8,7 @@ import { loader, pagedList } from "../ui/loader.js";
 import { badge, button, card, empty, heading, itemAddress, row, small } from "../ui/widgets.js";
 import { AFFILIATIONS, affiliate, ban, destroyRoom, kick, mute, setRole, unban, unmute } from "./room_actions.js";
 import { optionSummary } from "./room_options.js";
+import { joinRequests } from "./room_requests.js";
 
 /** @import { Affiliate, Occupant } from "./room_actions.js" */
 
@@ -21,6 +22,7 @@ export function roomPage(room) {
   return [
     heading(localPart(room), room, actions),
     card("Options", loader(() => optionSummary(room)).element),
+    joinRequests(room),
     occupants(room),
     affiliations(room),
   ];

@@ -33,6 +33,7 @@ const TOPICS = {
     { name: "publicroom", type: "flag", label: "Listed publicly" },
     { name: "membersonly", type: "flag", label: "Only members join" },
     { name: "allowinvites", type: "flag", label: "Members invite others" },
+    { name: "joinrequests", type: "flag", label: "Others ask to join" },
     { name: "passwordprotectedroom", type: "flag", label: "Needs a password" },
     { name: "roomsecret", type: "password", label: "Password" },
     { name: "maxusers", type: "text", label: "Limit of occupants" },
