@@ -7,8 +7,10 @@ use conclave_xmpp::{BareJid, Element, Iq, IqKind, Jid, ns};
 use super::views::{KnownOccupant, NO_AFFILIATION, ViewChange};
 use super::{RepairStep, Repairing};
 
+const MEMBER: &str = "member";
+
 /// The highest first. A room that hides any list hides that one, and so nobody is demoted for a list that is unread.
-const LISTS: [&str; 3] = ["owner", "admin", "member"];
+const LISTS: [&str; 3] = ["owner", "admin", MEMBER];
 
 impl Repairing<'_> {
     /// Reads the next list if it can tell anything, and else the archive.
@@ -33,7 +35,9 @@ impl Repairing<'_> {
             let is_listed = holders.iter().any(|holder| stands_for(holder, address));
 
             if is_listed != (*gone.affiliation == *name) {
-                let affiliation = if is_listed { name } else { NO_AFFILIATION };
+                // A former admin may still be a member. Only that list can tell.
+                let lower = if name == MEMBER { NO_AFFILIATION } else { MEMBER };
+                let affiliation = if is_listed { name } else { lower };
                 self.change_view(ViewChange::Put(KnownOccupant { affiliation: affiliation.into(), ..gone }));
             }
         }

@@ -169,8 +169,12 @@ impl Repairing<'_> {
     }
 
     /// The same for another occupant. Converse follows the address to the new nick, and would take a later leave for a further
-    /// occupant. If the old nick still has another device, the room's list brings it back.
+    /// occupant. If the old nick still has another device, the room's list brings it back. So a room without lists gets no guess.
     fn tell_of_new_nick(&mut self, new: &Jid, presence: &Presence) {
+        if self.seat.has_stale_list {
+            return;
+        }
+
         let Some((view, identity)) = self.view().zip(views::identity_of(presence)) else { return };
         let has_joined = self.repair.step == RepairStep::Join || self.repair.is_past_join();
 

@@ -29,6 +29,9 @@ const ANSWER_MS_MAX: u64 = 20_000;
 const PAUSE_MS_MIN: u64 = 1000;
 const PAUSE_MS_MAX: u64 = 300_000;
 
+/// The longest pause while lines are held.
+const HELD_PAUSE_MS_MAX: u64 = 5000;
+
 /// The user hears of no failed request before this time. Most outages are shorter.
 const UNTOLD_MS_MAX: u64 = 20_000;
 
@@ -89,6 +92,8 @@ pub struct Repair {
     pub has_read_subject: bool,
     /// How many lists of affiliations the room has given since the join.
     pub lists: u32,
+    /// When the home began to hold lines that the user would miss.
+    pub held_since: Option<u64>,
 }
 
 /// What a repair waits for.
@@ -317,6 +322,10 @@ impl<'a> Repairing<'a> {
     /// A room that talks is in reach again, so a long pause ends.
     fn note_talk(mut self) {
         self.repair.has_heard_room = true;
+        if self.repair.held_since.is_none() && self.decision.has(Feature::RoomViews) && self.holds_news() {
+            self.repair.held_since = Some(self.decision.at.clock);
+        }
+
         if self.repair.step == RepairStep::Waiting {
             self.repair.due = self.repair.due.min(self.decision.at.clock + PAUSE_MS_MIN);
         }
@@ -360,12 +369,15 @@ impl<'a> Repairing<'a> {
         }
 
         // The repair goes on, because the seat may be lost.
-        if !is_in_reach && self.age() >= HELD_MS_MAX && self.holds_news() {
+        let now = self.decision.at.clock;
+        self.repair.held_since = self.repair.held_since.filter(|_| self.holds_news());
+        if !is_in_reach && self.repair.held_since.is_some_and(|since| now >= since + HELD_MS_MAX) {
             self.skip_gap();
         }
 
+        let pause_max = if self.repair.held_since.is_some() { HELD_PAUSE_MS_MAX } else { PAUSE_MS_MAX };
         self.repair.step = RepairStep::Waiting;
-        self.repair.due = self.decision.at.clock + (self.age() / 10).clamp(PAUSE_MS_MIN, PAUSE_MS_MAX);
+        self.repair.due = now + (self.age() / 10).clamp(PAUSE_MS_MIN, pause_max);
         self.save();
     }
 
@@ -389,6 +401,7 @@ impl<'a> Repairing<'a> {
     fn skip_gap(&mut self) {
         notices::tell_of_missing_lines(self.decision, self.session, &self.seat);
         self.repair.is_incomplete = false;
+        self.repair.held_since = None;
 
         self.seat.cursor = Some(Cursor::at(self.decision.at.now));
         self.release_all();

@@ -127,6 +127,7 @@ fn encode_repair(repair: &Repair) -> proto::Repair {
         is_bridge: repair.is_bridge,
         has_read_subject: repair.has_read_subject,
         lists: repair.lists,
+        held_since: repair.held_since,
     }
 }
 
@@ -164,5 +165,6 @@ fn decode_repair(repair: proto::Repair) -> Repair {
         is_bridge: repair.is_bridge,
         has_read_subject: repair.has_read_subject,
         lists: repair.lists,
+        held_since: repair.held_since,
     }
 }

@@ -204,6 +204,7 @@ fn repair(d: &mut Dice) -> Repair {
         is_bridge: d.flag(),
         has_read_subject: d.flag(),
         lists: d.number() as u32,
+        held_since: d.flag().then(|| d.number()),
     }
 }
 

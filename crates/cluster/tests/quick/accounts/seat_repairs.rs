@@ -267,6 +267,23 @@ fn a_line_waits_for_a_silent_room_for_about_a_minute_and_the_repair_goes_on() {
 }
 
 #[test]
+fn the_minute_of_a_held_line_begins_with_that_line_and_not_with_the_outage() {
+    for (silent_s, story) in [(30, "0 1 unreachable 2 3"), (80, "0 1 unreachable missing 3")] {
+        let mut scene = seated();
+        scene.lose(1);
+        scene.room.reach = Reach::Bounces;
+        scene.wait(3600);
+
+        scene.talk(1);
+        scene.wait(silent_s);
+        scene.room.reach = Reach::Answers;
+        scene.wait(20);
+
+        assert_eq!(scene.story(), story);
+    }
+}
+
+#[test]
 fn a_bridge_that_loses_the_seat_just_before_the_join_brings_the_notice() {
     let habits = Habits { archives_only_while_seated: true, ..Habits::default() };
     let mut scene = Scene::seated_in(FarRoom { habits, is_bridge: true, ..FarRoom::default() });
