@@ -309,6 +309,7 @@ impl RoomConfig {
             }
         }
         password::settle(self, &mut config, form)?;
+        join_requests::check(&config)?;
         retention::settle(self, &mut config, service);
         Ok(config)
     }

@@ -24,7 +24,7 @@ impl AskedRoom {
 
         let owner = &mut play.phones[0].stream;
         owner.send(stanzas::join(ROOM, "Owner", None));
-        owner.send(stanzas::configure(ROOM, "open", &[("membersonly", "1"), ("joinrequests", "1")]));
+        owner.send(stanzas::configure(ROOM, "open", &[("membersonly", "1"), ("persistentroom", "1"), ("joinrequests", "1")]));
         play.settle();
         AskedRoom { play, closed: BTreeSet::new() }
     }

@@ -29,7 +29,7 @@ fn decline(jid: &str) -> Element {
 /// Ann's room, which Bob has asked to join.
 fn asked_room() -> Bench {
     let mut bench = room_with_events("request.created request.closed");
-    bench.ask_each("ann", [configure("muc#roomconfig_joinrequests", "1")]);
+    bench.ask_each("ann", [configure("muc#roomconfig_persistentroom", "1"), configure("muc#roomconfig_joinrequests", "1")]);
     bench.ask_each("bob", [ask("Bob")]);
     bench
 }
@@ -131,7 +131,7 @@ fn an_account_waits_for_ten_rooms_of_a_shard_counting_those_in_flight_and_those_
     let rooms = Vec::from_iter((0..10).map(|number| format!("r{number}@c")));
     for room in &rooms {
         bench.ask_by(HERE, "ann", room, join("Ann").with("to", &format!("{room}/Ann")));
-        for stanza in [open(), configure("muc#roomconfig_joinrequests", "1")] {
+        for stanza in [open(), configure("muc#roomconfig_persistentroom", "1"), configure("muc#roomconfig_joinrequests", "1")] {
             bench.ask_by(HERE, "ann", room, stanza.with("to", room));
         }
     }
@@ -157,7 +157,7 @@ fn a_request_returns_from_the_trash_unless_its_account_was_deleted() {
     let mut site = Site::of(asked_room());
     site.bench.ask_each("cid", [ask("Cid")]);
     let destroy = iq("set", "d", Element::new("query", ns::MUC_OWNER).with_child(Element::new("destroy", ns::MUC_OWNER)));
-    site.bench.ask_each("ann", [configure("muc#roomconfig_persistentroom", "1"), destroy]);
+    site.bench.ask_each("ann", [destroy]);
 
     site.bench.delete(bare("cid@h"), 1);
     site.run(1);

@@ -76,7 +76,7 @@ impl RoomConfig {
             archive_days: self.archive_days.min(days_max),
             limits_erase: self.has_limits() && service.has(Feature::RoomTrimming),
             guests: self.guests.filter(|_| service.has(Feature::Guests)),
-            takes_requests: self.takes_requests && service.has(Feature::JoinRequests),
+            takes_requests: self.takes_requests && self.persistent && service.has(Feature::JoinRequests),
             ..self
         }
     }

@@ -23,10 +23,10 @@ impl RoomState {
 }
 
 impl Room {
-    /// The time of last use if the room is empty and has been idle for `days` days; otherwise `None`.
+    /// The time of last use if the room is empty, has no request to join, and has been idle for `days` days; otherwise `None`.
     /// The `gaps` do not count as idle time.
     pub fn idle_for(&self, days: u32, now: Timestamp, gaps: &ClockGaps) -> Option<Timestamp> {
-        let existing = self.existing.as_deref().filter(|existing| existing.occupants.is_empty())?;
+        let existing = self.existing.as_deref().filter(|existing| existing.occupants.is_empty() && !self.has_join_requests())?;
         let latest = gaps.before(now, u64::from(days) * DAY_MS + EXACT_TO_MS);
         existing.used.filter(|used| *used <= latest)
     }

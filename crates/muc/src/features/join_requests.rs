@@ -11,12 +11,12 @@ pub(crate) mod quotas;
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Feature, Nick, Timestamp};
+use conclave_xmpp::{BareJid, Feature, FormError, Nick, Timestamp};
 use rpds::RedBlackTreeMapSync;
 
 use crate::change::{Actor, Change, Entry};
 use crate::clock::Expiry;
-use crate::config::{ConfigField, show_boolean};
+use crate::config::{ConfigField, RoomConfig, show_boolean};
 use crate::effect::Effect;
 use crate::features::audit;
 use crate::room::{Room, RoomState};
@@ -30,6 +30,14 @@ pub(crate) const FIELD: ConfigField = ConfigField {
         Ok(())
     },
 };
+
+/// A temporary room ends when its last admin leaves, and the requests would end unanswered with it.
+pub(crate) fn check(config: &RoomConfig) -> Result<(), FormError> {
+    if config.takes_requests && !config.persistent {
+        return Err(FormError::new(FIELD.var, "needs a persistent room, in which requests can wait"));
+    }
+    Ok(())
+}
 
 /// The requests of a room, by applicant.
 pub type JoinRequests = RedBlackTreeMapSync<BareJid, Arc<JoinRequest>>;

@@ -50,7 +50,11 @@ fn room() -> Stage {
     stage.service.domains.rooms = bare("c");
     stage.service.domains.has_gateway = true;
 
-    stage.play(&configure(&[("muc#roomconfig_membersonly", "1"), ("muc#roomconfig_joinrequests", "1")]));
+    stage.play(&configure(&[
+        ("muc#roomconfig_membersonly", "1"),
+        ("muc#roomconfig_persistentroom", "1"),
+        ("muc#roomconfig_joinrequests", "1"),
+    ]));
     stage
 }
 
@@ -91,8 +95,15 @@ fn a_room_takes_no_request_by_default_or_below_the_feature_level() {
     assert!(stage.play(&ask("bob")).contains("<registration-required/>"));
 
     stage.service.feature_level = Feature::JoinRequests.level() - 1;
-    stage.play(&configure(&[("muc#roomconfig_joinrequests", "1")]));
+    stage.play(&configure(&[("muc#roomconfig_persistentroom", "1"), ("muc#roomconfig_joinrequests", "1")]));
     assert!(stage.play(&ask("bob")).contains("<registration-required/>"));
+}
+
+#[test]
+fn a_room_that_takes_requests_is_persistent() {
+    let refusal = "needs a persistent room";
+    assert!(Stage::opened().play(&configure(&[("muc#roomconfig_joinrequests", "1")])).contains(refusal));
+    assert!(room().play(&configure(&[("muc#roomconfig_persistentroom", "0")])).contains(refusal));
 }
 
 #[test]

@@ -13,7 +13,7 @@ type Row = (&'static str, usize, fn(&mut Stage, usize) -> String);
 
 const LIMITS: &[Row] = &[
     ("the text of a request to join may have at most N characters", 500, |stage, n| {
-        stage.play(&configure(&[("muc#roomconfig_joinrequests", "1")]));
+        stage.play(&configure(&[("muc#roomconfig_persistentroom", "1"), ("muc#roomconfig_joinrequests", "1")]));
         stage.play(&crate::asking_to_join::ask_with("bob", "Bob", &text(n)))
     }),
     ("a nickname may have at most N characters", 128, |stage, n| stage.play(&join("bob", &text(n)))),

@@ -15,7 +15,8 @@ use crate::service_request::{ListedRequest, affiliation_item};
 
 /// Whether a form in a message to the room answers a request.
 pub(crate) fn is_answer(x: &Element) -> bool {
-    DataForm::parse(x).is_ok_and(|form| form.form_type.as_deref() == Some(ns::MUC_REGISTER))
+    let has_verdict = |form: &DataForm| form.fields.iter().any(|field| field.var == ALLOW_VAR);
+    DataForm::parse(x).is_ok_and(|form| form.form_type.as_deref() == Some(ns::MUC_REGISTER) || has_verdict(&form))
 }
 
 pub(crate) fn decide_form(sent: &RoomMessage, x: &Element) -> Result<Outcome, Refusal> {

@@ -33,7 +33,11 @@ pub(crate) fn decide(iq: &RoomIq, jid: BareJid) -> Result<Outcome, Refusal> {
         return Ok(iq.result(Some(&form(iq, earlier.filter(|earlier| earlier.is_waiting())))));
     }
     if query.child("remove", ns::REGISTER).is_some() {
-        return Err(Refusal::registration_required("§7.10: you are not registered here"));
+        return Err(match earlier {
+            // Asking and withdrawing in turn would flood the admins.
+            Some(_) => Refusal::not_allowed("a request to join cannot be withdrawn; it ends with an answer, or expires"),
+            None => Refusal::registration_required("§7.10: you are not registered here"),
+        });
     }
 
     let Some(submitted) = register::submitted_form(query)? else { return Ok(iq.result(None)) };

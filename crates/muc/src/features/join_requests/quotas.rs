@@ -29,6 +29,9 @@ struct StrangerLimits {
     all_max: usize,
 }
 
+/// One text for all limits, so that an outsider does not learn whose requests wait.
+const TOO_MANY: &str = "too many requests to join are waiting; try again later";
+
 impl StrangerLimits {
     fn check<'a>(&self, others: impl Iterator<Item = &'a BareJid>, jid: &BareJid, service: &Service) -> Result<(), Refusal> {
         if !service.is_stranger(jid) {
@@ -37,11 +40,8 @@ impl StrangerLimits {
 
         let strangers: Vec<&BareJid> = others.filter(|other| service.is_stranger(other)).collect();
         let neighbours = strangers.iter().filter(|other| registered_domain(other) == registered_domain(jid));
-        if neighbours.count() >= self.domain_max {
-            return Err(refusal("too many requests to join from your server are waiting; try again later"));
-        }
-        if strangers.len() >= self.all_max {
-            return Err(refusal("too many requests to join from other servers are waiting; try again later"));
+        if neighbours.count() >= self.domain_max || strangers.len() >= self.all_max {
+            return Err(refusal(TOO_MANY));
         }
         Ok(())
     }
@@ -53,7 +53,7 @@ pub(super) fn refusal(text: &'static str) -> Refusal {
 
 pub(super) fn check_room(existing: &RoomState, jid: &BareJid, service: &Service) -> Result<(), Refusal> {
     if existing.join_requests.size() >= ROOM_MAX {
-        return Err(refusal("too many requests to join this room are waiting; try again later"));
+        return Err(refusal(TOO_MANY));
     }
     ROOM_STRANGERS.check(existing.join_requests.keys(), jid, service)
 }

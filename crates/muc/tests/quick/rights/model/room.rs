@@ -231,7 +231,7 @@ impl Room {
             RoomOption::JoinRequests(takes_requests) => Options { takes_requests, ..old },
             RoomOption::Guests(guests) => Options { guests, ..old },
         };
-        if self.is_attached && !new.suit_a_group() {
+        if (self.is_attached && !new.suit_a_group()) || (new.takes_requests && !new.persistent) {
             return;
         }
         self.options = new;
