@@ -77,6 +77,8 @@ const BACKUPS: &[Procedure] = &[
     Procedure("Kick, mute and ban", rooms::moderate),
     Procedure("A spam wave", rooms::clean_up),
     Procedure("Post a message", rooms::post),
+    Procedure("Requests to join", rooms::answer_requests),
+    Procedure("Hide the past from new members", rooms::hide_past),
     Procedure("Turn direct messages off", accounts::close_direct_messages),
     Procedure("New rooms", rooms::set_defaults),
     Procedure("Guests", rooms::admit_guests),

@@ -2,7 +2,7 @@
 
 use super::page::Section;
 use super::site::Site;
-use crate::common::{Reach, join};
+use crate::common::{Reach, ask_to_join, join};
 
 const MACHINE: usize = 1;
 
@@ -45,6 +45,36 @@ pub fn post(site: &mut Site, section: &Section) {
     for part in ["/Gardener'", "urn:xmpp:json:0", "<subject>Roses", "/Juliet'", "Good night!"] {
         owner.until(part);
     }
+}
+
+pub fn answer_requests(site: &mut Site, section: &Section) {
+    site.cluster.run(MACHINE, "room create hall joinrequests=1").success();
+    let [mut approved, mut declined] = ["anselm", "placentio"].map(|name| {
+        site.cluster.run(MACHINE, &format!("user add {name}")).success();
+        let mut applicant = site.cluster.node(MACHINE).bind(name, "manual");
+        applicant.ask("<presence/>", "<presence");
+        applicant.ask(&ask_to_join(None, name, "a guest of the house"), "type='result'");
+        applicant
+    });
+
+    let script = section.script("room requests").with("garden", "hall");
+    let printed = site.run(MACHINE, &script.with("paris@example.org", "anselm").with("tybalt@example.org", "placentio"));
+
+    assert!(printed.contains("a guest of the house"), "{printed}");
+    approved.until("code='101'");
+    declined.until("was declined");
+}
+
+pub fn hide_past(site: &mut Site, section: &Section) {
+    site.cluster.run(MACHINE, "room create board").success();
+    site.run(MACHINE, &section.script("room set"));
+
+    site.cluster.run(MACHINE, "room say board Before").success();
+    site.cluster.run(MACHINE, "room affiliate board anselm member").success();
+    site.cluster.run(MACHINE, "room say board After").success();
+
+    let read = site.cluster.node(MACHINE).bind("anselm", "past").archive("board");
+    assert_eq!(Vec::from_iter(read.iter().map(|(_, text)| text.as_str())), ["After"]);
 }
 
 pub fn set_defaults(site: &mut Site, section: &Section) {
