@@ -3,6 +3,7 @@
 use clap::Args;
 use conclave_cluster::meta::ApiRight;
 use conclave_muc::service_request::{ListedRequest, ServiceRequest};
+use conclave_xmpp::Feature;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -44,6 +45,11 @@ pub struct RoomRequests {
 
 impl Query for RoomRequests {
     async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<RequestLine>> {
+        // An older home would refuse the question.
+        if !context.node().hub.service().has(Feature::JoinRequests) {
+            return Ok(Page { rows: Vec::new(), more: false });
+        }
+
         let listed = context.rooms().read(&self.room, ServiceRequest::ListRequests, ListedRequest::read).await?;
         Ok(page(listed.into_iter().map(line), self.after.as_deref()))
     }

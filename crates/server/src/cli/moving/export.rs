@@ -15,6 +15,7 @@ use crate::admin::Exported;
 use crate::admin::call::CliError;
 use crate::admin::operations::account_moves::ExportAccount;
 use crate::admin::operations::accounts::{UserExport, UserList};
+use crate::admin::operations::join_requests::RoomRequests;
 use crate::admin::operations::room_moves::{ExportRoom, ImportTerms};
 use crate::admin::operations::rooms::RoomList;
 use crate::admin::operations::suspensions::UserLines;
@@ -42,7 +43,7 @@ pub struct ExportArgs {
     /// Leave the direct messages out
     #[arg(long)]
     no_personal_archives: bool,
-    /// Export the rest, although groups, bans or temporary rooms would be lost
+    /// Export the rest, although groups, bans, temporary rooms or requests to join would be lost
     #[arg(long)]
     accept_loss: bool,
     #[command(flatten)]
@@ -64,7 +65,8 @@ pub fn run(asked: &ExportArgs, out: &mut impl Write) -> Result<(), CliError> {
 
 fn export(asked: &ExportArgs, terms: &ImportTerms, report: &Report) -> Result<(), CliError> {
     note_groups_and_bans(&asked.node, report)?;
-    persistent_rooms(&asked.node, report)?;
+    let rooms = persistent_rooms(&asked.node, report)?;
+    note_join_requests(&asked.node, &rooms, report)?;
     report.check_losses(asked.accept_loss, "nothing was exported, because data would be lost")?;
 
     let disk = NodeDisk::of(&asked.node)?;
@@ -99,7 +101,17 @@ fn note_groups_and_bans(node: &WhichNode, report: &Report) -> Result<(), CliErro
     Ok(())
 }
 
-/// An older node does not know the request, and has no groups or bans.
+fn note_join_requests(node: &WhichNode, rooms: &[String], report: &Report) -> Result<(), CliError> {
+    in_parallel(rooms.iter(), |room| {
+        let waiting = empty_if_unknown(listing::all(node, |after| RoomRequests { room: room.clone(), after }))?;
+        if !waiting.is_empty() {
+            report.note(Remark::Loss, room, "requests to join; `conclave room requests` shows them");
+        }
+        Ok(())
+    })
+}
+
+/// An older node does not know the request, and has nothing of that kind.
 fn empty_if_unknown<T>(listed: Result<Vec<T>, CliError>) -> Result<Vec<T>, CliError> {
     match listed {
         Err(CliError::Refused(_)) => Ok(Vec::new()),

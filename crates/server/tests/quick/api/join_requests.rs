@@ -22,6 +22,9 @@ fn commands_answer_a_user_of_the_site_and_one_of_another_server() {
     assert_eq!(listed.lines().count(), 2, "an applicant's text has made a line of its own: {listed}");
     assert!(listed.starts_with("eve@bridge.localhost: as Eve, until ") && listed.contains("second line"), "{listed}");
 
+    let export = format!("export {}", server.dev.node_dir(1).with_file_name("exported").display());
+    server.dev.admin(1).fails(&export, "loss: requests to join");
+
     run("room approve hall eve@bridge.localhost").success();
     assert!(bridge.until("code='101'").contains("to='eve@bridge.localhost'"));
     run("room decline hall user").success();
