@@ -102,24 +102,26 @@ impl Repairing<'_> {
     /// the client gets them now.
     pub(super) fn release_before(&mut self, place: usize) -> Option<Stanza> {
         let held = self.held_lines();
-        held[..place].iter().for_each(|line| self.release(line));
+        held[..place].iter().for_each(|line| self.release(line, true));
         self.forget_held(place + 1);
         Some(self.parse(&held[place])?.stanza)
     }
 
     pub(super) fn release_all(&mut self) {
         let held = self.held_lines();
-        held.iter().for_each(|line| self.release(line));
+        for (place, line) in held.iter().enumerate() {
+            self.release(line, place < self.repair.early_held as usize);
+        }
         self.forget_held(held.len());
     }
 
-    /// Sends a held line. The caller removes it.
-    fn release(&mut self, line: &HeldLine) {
+    /// Sends a held line. The caller removes it. It `is_early` if it came before the first query.
+    fn release(&mut self, line: &HeldLine, is_early: bool) {
         let Some(parsed) = self.parse(line) else { return };
 
         let is_old = match line.id {
             Some(_) => self.view().is_some_and(|view| view.has_aside(&parsed.stanza)),
-            None => self.is_outdated_subject(&parsed.stanza),
+            None => self.is_outdated_subject(&parsed.stanza, is_early),
         };
         if is_old {
             return;
@@ -132,11 +134,11 @@ impl Repairing<'_> {
     }
 
     /// Takes a held line without an id. An archive with subjects can have given a later one than that of an earlier join.
-    fn is_outdated_subject(&self, line: &Stanza) -> bool {
+    fn is_outdated_subject(&self, line: &Stanza, is_early: bool) -> bool {
         let Some(subject) = subject_digest(line).filter(|_| self.repair.has_read_subject) else { return false };
 
         let newest = self.held_lines().iter().rev().find_map(|held| subject_digest(&self.parse(held)?.stanza));
-        !self.repair.has_whole_list || newest != Some(subject)
+        (is_early && !self.repair.has_whole_list) || newest != Some(subject)
     }
 
     /// A home wrote the stanza from parsed elements, so it is well-formed.

@@ -119,8 +119,11 @@ impl Repairing<'_> {
         let is_awaited = std::mem::take(&mut self.repair.awaits_subject) && views::subject_digest(line).is_some();
         let Some(view) = self.view().filter(|_| is_awaited) else { return };
 
-        // MongooseIM answers an occupant with its own presence alone, and somebody may change the subject just then.
-        let ends_list = is_delayed(line) || view.has(from, line) || self.repair.has_relisted;
+        // MongooseIM answers an occupant with its own presence alone, and somebody may change the subject just then. It also echoes
+        // the joins of our other seats, so a few known presences prove no list.
+        let doubted = view.listed().iter().filter(|occupant| occupant.is_doubted).count();
+        let has_most = self.repair.has_relisted && 2 * doubted <= view.listed().len();
+        let ends_list = is_delayed(line) || view.has(from, line) || has_most;
         if !ends_list || self.repair.has_whole_list {
             return;
         }
