@@ -22,7 +22,7 @@ pub use crate::features::mediated_invitation::invitation_from;
 pub use crate::features::subject::SUBJECT;
 use crate::moving::BATCH_MESSAGES_MAX;
 use crate::{Affiliation, Context, Outcome, Refusal, RequestBody, Room, RoomRequest};
-pub use requests::ListedRequest;
+pub use requests::{ListedRequest, NamedRequest};
 pub use seats::ListedSeat;
 
 /// The XML namespace of the requests that only the MUC service itself sends to rooms. They never leave the cluster.
@@ -159,10 +159,10 @@ pub enum ServiceRequest {
     ListModerations,
     /// Return the waiting requests to join, sorted by JID.
     ListRequests,
-    /// Approve the request of this account to join.
-    Approve(BareJid),
-    /// Decline the request of this account to join.
-    Decline(BareJid),
+    /// Approve a request to join.
+    Approve(NamedRequest),
+    /// Decline a request to join.
+    Decline(NamedRequest),
     /// Send a groupchat message from the room itself.
     Say {
         /// The text of the message.
@@ -301,8 +301,8 @@ impl ServiceRequest {
             ServiceRequest::Unmute(jid) => (IqKind::Set, own("unmute").with("jid", jid.as_str())),
             ServiceRequest::ListModerations => (IqKind::Get, Element::new("moderations", ns::MODERATION)),
             ServiceRequest::ListRequests => (IqKind::Get, Element::new("requests", ns::MODERATION)),
-            ServiceRequest::Approve(jid) => (IqKind::Set, own("approve").with("jid", jid.as_str())),
-            ServiceRequest::Decline(jid) => (IqKind::Set, own("decline").with("jid", jid.as_str())),
+            ServiceRequest::Approve(named) => (IqKind::Set, named.write(own("approve"))),
+            ServiceRequest::Decline(named) => (IqKind::Set, named.write(own("decline"))),
             ServiceRequest::Say { body, id, nick } => {
                 // The home of an older version refuses an unknown name, but would ignore an unknown attribute.
                 let say = nick.as_ref().map_or_else(|| own("say"), |nick| own("say-as").with("nick", nick));

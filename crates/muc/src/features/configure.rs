@@ -137,6 +137,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     }
     let config = existing.config.with(&form, &context.service)?;
     check_kind(&existing.config, &config, &request.session.jid.to_bare(), &context.service)?;
+    super::join_requests::check_waiting(existing, &config)?;
     let ranks = rank_lists::decide(iq, &form)?;
     Ok(Outcome::Log(Change::Configure(with_consequences(room, config, ranks, context))))
 }

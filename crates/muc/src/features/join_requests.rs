@@ -19,6 +19,7 @@ use crate::clock::Expiry;
 use crate::config::{ConfigField, RoomConfig, show_boolean};
 use crate::effect::Effect;
 use crate::features::audit;
+use crate::refusal::Refusal;
 use crate::room::{Room, RoomState};
 
 pub(crate) const FIELD: ConfigField = ConfigField {
@@ -35,6 +36,14 @@ pub(crate) const FIELD: ConfigField = ConfigField {
 pub(crate) fn check(config: &RoomConfig) -> Result<(), FormError> {
     if config.takes_requests && !config.persistent {
         return Err(FormError::new(FIELD.var, "needs a persistent room, in which requests can wait"));
+    }
+    Ok(())
+}
+
+/// Waiting requests outlast the option, so they too keep their room persistent.
+pub(crate) fn check_waiting(existing: &RoomState, config: &RoomConfig) -> Result<(), Refusal> {
+    if !config.persistent && existing.waiting_requests().next().is_some() {
+        return Err(Refusal::conflict("requests to join are waiting; answer them before you make the room temporary"));
     }
     Ok(())
 }
@@ -92,7 +101,7 @@ impl RequestOutcome {
     }
 }
 
-/// A change of a room's requests. An approval is none of these: it is a change of affiliation, which closes the request.
+/// A change of a room's requests. An approval is logged as a change of affiliation, which closes the request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum RequestChange {
     /// The request begins to wait.

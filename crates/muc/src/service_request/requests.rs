@@ -1,6 +1,6 @@
 //! The rows of a room's list of requests to join.
 
-use conclave_xmpp::{Element, Timestamp, ns};
+use conclave_xmpp::{BareJid, Element, Timestamp, ns};
 
 use crate::JoinRequest;
 
@@ -17,6 +17,27 @@ pub struct ListedRequest {
     pub asked: Timestamp,
     /// When the request expires.
     pub until: Timestamp,
+}
+
+/// The request that an operator answers.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct NamedRequest {
+    /// The applicant.
+    pub jid: BareJid,
+    /// When it asked, in Unix seconds. With this, the answer cannot hit a later request of the same name.
+    pub asked: Option<u64>,
+}
+
+impl From<BareJid> for NamedRequest {
+    fn from(jid: BareJid) -> NamedRequest {
+        NamedRequest { jid, asked: None }
+    }
+}
+
+impl NamedRequest {
+    pub(crate) fn write(&self, answer: Element) -> Element {
+        answer.with("jid", self.jid.as_str()).with_some("asked", self.asked.map(|asked| asked.to_string()).as_deref())
+    }
 }
 
 impl ListedRequest {

@@ -104,6 +104,13 @@ fn a_room_that_takes_requests_is_persistent() {
     let refusal = "needs a persistent room";
     assert!(Stage::opened().play(&configure(&[("muc#roomconfig_joinrequests", "1")])).contains(refusal));
     assert!(room().play(&configure(&[("muc#roomconfig_persistentroom", "0")])).contains(refusal));
+
+    let mut stage = room();
+    let temporary = configure(&[("muc#roomconfig_persistentroom", "0"), ("muc#roomconfig_joinrequests", "0")]);
+    stage.play(&ask("bob"));
+    assert!(stage.play(&temporary).contains("requests to join are waiting"));
+    stage.serve(&ServiceRequest::Decline(bare("bob@h").into()));
+    assert!(stage.play(&temporary).contains("type='result'"));
 }
 
 #[test]
@@ -146,7 +153,7 @@ fn the_first_of_two_answers_holds_and_a_cancelled_form_is_none() {
 
         stage.play(&answer("dan", "jid", "bob@h", first));
         assert!(stage.play(&answer("owner", "jid", "bob@h", !first)).contains("<item-not-found/>"));
-        assert!(stage.serve(&ServiceRequest::Approve(bare("bob@h"))).contains("<item-not-found/>"));
+        assert!(stage.serve(&ServiceRequest::Approve(bare("bob@h").into())).contains("<item-not-found/>"));
 
         assert_eq!(stage.room.affiliation_of(&bare("bob@h")) == Affiliation::Member, first);
         assert_eq!(stage.tick().lines().count(), 1);
@@ -271,7 +278,7 @@ fn an_approval_takes_no_nick_from_anybody() {
     let mut stage = room();
     stage.play(&[ask_with("ann", "Owner", ""), ask("bob"), ask("cid")].concat());
     for jid in ["ann@h", "bob@h", "cid@h"] {
-        stage.serve(&ServiceRequest::Approve(bare(jid)));
+        stage.serve(&ServiceRequest::Approve(bare(jid).into()));
     }
 
     let affiliates = stage.room.state().unwrap().affiliates;

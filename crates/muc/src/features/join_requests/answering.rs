@@ -39,6 +39,9 @@ pub(crate) fn decide_form(sent: &RoomMessage, x: &Element) -> Result<Outcome, Re
 pub(crate) fn decide_for_service(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let jid = iq.payload.attribute("jid").unwrap_or_default();
     let named = waiting_of(iq.existing, &applicant(jid, &iq.context.service)?)?;
+    if iq.payload.attribute("asked").is_some_and(|asked| asked.parse() != Ok(named.asked.0 / 1000)) {
+        return Err(no_request());
+    }
 
     let asker = iq.asker();
     if iq.payload.name() == "approve" { approve(iq.room, iq.existing, &asker, named) } else { Ok(decline(&asker, named)) }

@@ -131,8 +131,8 @@ impl Product {
             Step::Affiliate(user, affiliation) => self.affiliate(user.jid(), affiliation),
             Step::AffiliateDomain(affiliation) => self.affiliate(BareJid::from_stored(User::Ann.jid().domain()), affiliation),
             Step::Register(user) => self.register(user),
-            Step::Approve(user) => self.serve(ServiceRequest::Approve(user.jid())),
-            Step::Decline(user) => self.serve(ServiceRequest::Decline(user.jid())),
+            Step::Approve(user) => self.serve(ServiceRequest::Approve(user.jid().into())),
+            Step::Decline(user) => self.serve(ServiceRequest::Decline(user.jid().into())),
             Step::GiveRole(user, role) => {
                 let role = role.as_str().into();
                 self.serve(ServiceRequest::GiveRole { nick: user.nick().into(), role, reason: None, seconds: None });

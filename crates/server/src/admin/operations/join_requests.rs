@@ -2,7 +2,7 @@
 
 use clap::Args;
 use conclave_cluster::meta::ApiRight;
-use conclave_muc::service_request::{ListedRequest, ServiceRequest};
+use conclave_muc::service_request::{ListedRequest, NamedRequest, ServiceRequest};
 use conclave_xmpp::Feature;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -69,6 +69,11 @@ pub struct RoomApprove {
     /// paris or paris@example.org
     #[schemars(with = "AccountName", extend("example" = "paris@example.org"))]
     pub jid: String,
+    /// The `time` of the request as it was listed. A later request of the same name then stays unanswered
+    #[arg(skip)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("example" = 1_793_239_200))]
+    pub time: Option<u64>,
 }
 
 impl Operation for RoomApprove {
@@ -78,7 +83,7 @@ impl Operation for RoomApprove {
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
         let jid = context.rooms().domains().person(&self.jid)?;
-        context.rooms().change(&self.room, ServiceRequest::Approve(jid)).await
+        context.rooms().change(&self.room, ServiceRequest::Approve(NamedRequest { jid, asked: self.time })).await
     }
 }
 
@@ -91,6 +96,11 @@ pub struct RoomDecline {
     /// tybalt or tybalt@example.org
     #[schemars(with = "AccountName", extend("example" = "tybalt@example.org"))]
     pub jid: String,
+    /// The `time` of the request as it was listed. A later request of the same name then stays unanswered
+    #[arg(skip)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("example" = 1_793_239_200))]
+    pub time: Option<u64>,
 }
 
 impl Operation for RoomDecline {
@@ -100,7 +110,7 @@ impl Operation for RoomDecline {
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
         let jid = context.rooms().domains().person(&self.jid)?;
-        context.rooms().change(&self.room, ServiceRequest::Decline(jid)).await
+        context.rooms().change(&self.room, ServiceRequest::Decline(NamedRequest { jid, asked: self.time })).await
     }
 }
 

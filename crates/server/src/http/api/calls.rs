@@ -222,9 +222,10 @@ impl Call {
         self.fields(CallPart::Body).next().is_some()
     }
 
-    /// The path of a PUT can say all that is needed.
+    /// The path of a PUT or an approval can say all that is needed.
     pub fn needs_body(&self) -> bool {
-        self.verb != Verb::Put || self.fields(CallPart::Body).any(|field| field.is_required)
+        let has_whole_path = self.verb == Verb::Put || self.id == "approve_request";
+        !has_whole_path || self.fields(CallPart::Body).any(|field| field.is_required)
     }
 
     /// Deserializes validated arguments into the request struct. An error is a bug: the schema accepted a value that the struct

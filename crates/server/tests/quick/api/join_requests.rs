@@ -56,8 +56,12 @@ fn a_backend_lists_and_answers_requests() {
     let Value::Array(rows) = &first["requests"] else { panic!("{first}") };
     assert!(rows.len() == 1 && rows[0]["text"] == "a friend" && first["next"] == "paris@localhost", "{first}");
 
+    let approve = |time: u64| call("POST /v1/rooms/hall/requests/paris/approval", &format!(r#"{{"time": {time}}}"#)).status;
+    let time = rows[0]["time"].as_u64().unwrap();
+    assert_eq!([approve(time - 1), approve(time)], [404, 204]);
+
     for (request, status, part) in [
-        ("POST /v1/rooms/hall/requests/paris/approval", 204, ""),
+        ("DELETE /v1/rooms/hall/requests/tybalt?time=1", 404, "no such request"),
         ("DELETE /v1/rooms/hall/requests/paris", 404, "no such request"),
         ("DELETE /v1/rooms/hall/requests/tybalt@localhost", 204, ""),
         ("POST /v1/rooms/hall/requests/tybalt/approval", 404, "no such request"),

@@ -231,7 +231,8 @@ impl Room {
             RoomOption::JoinRequests(takes_requests) => Options { takes_requests, ..old },
             RoomOption::Guests(guests) => Options { guests, ..old },
         };
-        if (self.is_attached && !new.suit_a_group()) || (new.takes_requests && !new.persistent) {
+        let needs_persistence = new.takes_requests || !self.applicants.is_empty();
+        if (self.is_attached && !new.suit_a_group()) || (needs_persistence && !new.persistent) {
             return;
         }
         self.options = new;

@@ -1,6 +1,6 @@
 // The requests to join a room.
 
-import { call, getPage, path } from "../api.js";
+import { call, getPage, path, query } from "../api.js";
 import { ask } from "../ui/dialog.js";
 import { el } from "../ui/dom.js";
 import { dateTime, localPart } from "../ui/format.js";
@@ -20,8 +20,8 @@ export function joinRequests(room) {
       text && el("div", { class: "message", dir: "auto" }, text),
       [dateTime(time), small(`expires ${dateTime(until)}`)],
       row(
-        button("Approve", () => approve(room, jid), { subject: jid }),
-        button("Decline", () => decline(room, jid), { kind: "danger", subject: jid }),
+        button("Approve", () => approve(room, jid, time), { subject: jid }),
+        button("Decline", () => decline(room, jid, time), { kind: "danger", subject: jid }),
       ),
     ],
     whenEmpty: () => empty("No request is waiting", "People can ask if the option “Others ask to join” is on."),
@@ -29,25 +29,25 @@ export function joinRequests(room) {
   return card("Requests to join", list.element, button("Refresh", list.reload, { subject: "the requests" }));
 }
 
-/** @param {string} room @param {string} jid */
-function approve(room, jid) {
+/** @param {string} room @param {string} jid @param {number} time */
+function approve(room, jid, time) {
   ask({
     title: `Approve ${jid}?`,
     text: `The account becomes a member of ${localPart(room)}, and gets a message.`,
     verb: "Approve",
-    submit: () => call("POST", path`/rooms/${room}/requests/${jid}/approval`),
+    submit: () => call("POST", path`/rooms/${room}/requests/${jid}/approval`, { time }),
     done: `${jid} is a member of ${localPart(room)}.`,
   });
 }
 
-/** @param {string} room @param {string} jid */
-function decline(room, jid) {
+/** @param {string} room @param {string} jid @param {number} time */
+function decline(room, jid, time) {
   ask({
     title: `Decline ${jid}?`,
     text: "The account gets a message. It can ask again, unless you ban it.",
     verb: "Decline",
     danger: true,
-    submit: () => call("DELETE", path`/rooms/${room}/requests/${jid}`),
+    submit: () => call("DELETE", path`/rooms/${room}/requests/${jid}` + query({ time })),
     done: `Declined the request of ${jid}.`,
   });
 }
