@@ -9,7 +9,7 @@ use conclave_cluster::replica::driver::ReplicaDriver;
 use conclave_cluster::shard::stored::RecordChange;
 use conclave_cluster::shard::values;
 use conclave_muc::archive::{Archived, ArchivedMessage, InMemory, LookedUp, Lookup, Query, answer, both_archives, look_up};
-use conclave_muc::trimming::HiddenQuery;
+use conclave_muc::trimming::{HiddenQuery, PartEnds};
 use conclave_xmpp::archive::{AccountMessage, Retention};
 use conclave_xmpp::{Encoded, Fragment};
 
@@ -101,7 +101,7 @@ impl Store {
     }
 
     /// Finds the last message that a room's limits hide.
-    pub fn find_hidden(&self, query: &HiddenQuery) -> Option<u64> {
+    pub fn find_hidden(&self, query: &HiddenQuery) -> Option<PartEnds> {
         let Ok(last) = query.answer(&both_archives(query.archive?).map(|archive| self.source(archive)));
         last
     }

@@ -50,6 +50,8 @@ pub struct AccountData {
     pub archive: Option<u64>,
     /// `None` if the archive has no imported message. Since feature level 21.
     pub imported: Option<Arc<ArchiveMark>>,
+    /// `None` if the archive has no older part. Since feature level 22.
+    pub merged: Option<Arc<ArchiveMark>>,
     /// Which messages the archive takes; `None` means all.
     pub preferences: Option<Arc<Preferences>>,
     /// The offline messages from before feature level 15. Maps the log index of each to its size in bytes.
@@ -89,6 +91,8 @@ pub enum DataChange {
     Archive(Option<u64>),
     /// Since feature level 21.
     Imported(Option<Arc<ArchiveMark>>),
+    /// See [`AccountData::merged`].
+    Merged(Option<Arc<ArchiveMark>>),
     Preferences(Option<Arc<Preferences>>),
     Offline(u64, Option<u32>),
     /// Since feature level 15.
@@ -127,6 +131,7 @@ impl AccountData {
             DataChange::TeamBookmark(room, origin) => self.team_bookmarks.set(&room, origin),
             DataChange::Archive(archive) => self.archive = archive,
             DataChange::Imported(mark) => self.imported = mark,
+            DataChange::Merged(mark) => self.merged = mark,
             DataChange::Preferences(preferences) => self.preferences = preferences,
             DataChange::Offline(index, bytes) => self.offline.set(&index, bytes),
             DataChange::Pending(index, pending) => self.pending.set(&index, pending),
@@ -156,6 +161,7 @@ impl AccountData {
             team_bookmarks,
             archive,
             imported,
+            merged,
             preferences,
             offline,
             pending,
@@ -180,6 +186,7 @@ impl AccountData {
         all.extend(self.team_bookmarks.changes_to(team_bookmarks).map(|(room, origin)| DataChange::TeamBookmark(room, origin)));
         all.extend(changed(&self.archive, archive).map(DataChange::Archive));
         all.extend(changed(&self.imported, imported).map(DataChange::Imported));
+        all.extend(changed(&self.merged, merged).map(DataChange::Merged));
         all.extend(changed(&self.preferences, preferences).map(DataChange::Preferences));
         all.extend(self.offline.changes_to(offline).map(|(index, bytes)| DataChange::Offline(index, bytes)));
         all.extend(self.pending.changes_to(pending).map(|(index, pending)| DataChange::Pending(index, pending)));

@@ -26,18 +26,24 @@ pub fn imported_part(key: &str) -> u32 {
 }
 
 impl ArchiveReader {
-    /// Visits the imported records of `owner` that have one of these `parts`, until `visit` returns true. Two keys can have one
+    /// Visits the imported records of `owners` that have one of these `parts`, until `visit` returns true. Two keys can have one
     /// part.
-    pub fn find_imported(&self, owner: u64, parts: &BTreeSet<u32>, mut visit: impl FnMut(&Record) -> bool) -> Result<(), Damage> {
-        let oldest = self.page(&RecordQuery { owner, max: 1, ..RecordQuery::default() })?.records.pop();
-        let Some(oldest) = oldest.filter(|oldest| oldest.part >= IMPORTED) else { return Ok(()) };
-        let view = self.shared.view();
-        let mut firsts: Vec<u64> =
-            view.segments.iter().filter(|segment| segment.last().0 >= oldest.index).map(|segment| segment.first).collect();
+    pub fn find_imported(
+        &self,
+        owners: &[u64],
+        parts: &BTreeSet<u32>,
+        mut visit: impl FnMut(&Record) -> bool,
+    ) -> Result<(), Damage> {
+        let mut runs = Vec::new();
+        for &owner in owners {
+            runs.extend(self.segments_since_import(owner)?.into_iter().map(|first| (owner, first)));
+        }
+
         // A client that pages asks for a record near the last one.
         let near = self.shared.last_found.load(Ordering::Relaxed);
-        firsts.sort_by_key(|first| first.abs_diff(near));
-        for first in firsts {
+        runs.sort_by_key(|(_, first)| first.abs_diff(near));
+
+        for (owner, first) in runs {
             let found = self.read(|view| {
                 view.by_first(first).map(|segment| segment.with_run(owner, |run| matching(run, parts))).transpose()
             })?;
@@ -49,6 +55,15 @@ impl ArchiveReader {
             }
         }
         Ok(())
+    }
+
+    /// The first log index of each segment that may have imported records of `owner`.
+    fn segments_since_import(&self, owner: u64) -> Result<Vec<u64>, Damage> {
+        let oldest = self.page(&RecordQuery { owner, max: 1, ..RecordQuery::default() })?.records.pop();
+        let Some(oldest) = oldest.filter(|oldest| oldest.part >= IMPORTED) else { return Ok(Vec::new()) };
+
+        let view = self.shared.view();
+        Ok(view.segments.iter().filter(|segment| segment.last().0 >= oldest.index).map(|segment| segment.first).collect())
     }
 }
 

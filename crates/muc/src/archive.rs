@@ -9,9 +9,10 @@ mod with_history;
 
 use std::sync::Arc;
 
+pub use conclave_xmpp::archive::joined::{live_part, older_part};
 use conclave_xmpp::archive::{self, ArchiveQuery, ScannedMessage};
 pub use conclave_xmpp::archive::{
-    ArchiveRequest, Extent, InMemory, MessagePage, MessageSource, PagePosition, Retention, Selection, Wanted,
+    ArchiveRequest, Extent, InMemory, Joined, MessagePage, MessageSource, PagePosition, Retention, Selection, Wanted,
 };
 use conclave_xmpp::content::classify;
 use conclave_xmpp::{BareJid, Element, Encoded, Iq, Jid, Timestamp, ns};
@@ -19,7 +20,8 @@ use conclave_xmpp::{BareJid, Element, Encoded, Iq, Jid, Timestamp, ns};
 use crate::moving;
 use crate::render::occupant_id;
 pub use crate::stanza_id::place_of;
-pub use feed_only::{both_archives, feed_only_archive, room_archive};
+use crate::trimming::PartEnds;
+pub use feed_only::{both_archives, feed_only_archive, room_archive, whole_archive};
 pub use kept::{Archived, ArchivedMessage, Sender, Tombstone};
 pub use revisions::{LookedUp, Lookup, Revision, look_up};
 pub use search::{MessageSearch, SearchPage};
@@ -48,8 +50,8 @@ pub struct Query {
     pub retention: Retention,
     /// Older messages count as read: they are from before the requester's membership.
     pub unread_since: Option<Timestamp>,
-    /// The log index up to which the room's limits have erased the archive, or 0. The source must begin behind it.
-    pub trimmed: u64,
+    /// What the room's limits have erased. Each part of the source must begin behind it.
+    pub trimmed: PartEnds,
     /// What the client requests.
     pub asked: ArchiveRequest,
     /// The log index of the one message that the service requests by its id. That message may be feed-only: nobody can guess the
@@ -64,10 +66,14 @@ pub struct Query {
 /// # Errors
 /// Fails if the source cannot be read. The caller must then send no part of the reply.
 pub fn answer<S: MessageSource<Record = ArchivedMessage>>(query: &Query, all: &S) -> Result<Vec<Encoded>, S::Damage> {
+    let older = all.older();
     if query.history.is_empty() {
-        return archive::answer(query, &query.asked, query.retention, all);
+        return archive::answer(query, &query.asked, &Joined::of(all, older.as_ref(), query.retention)?);
     }
-    archive::answer(query, &query.asked, query.retention, &WithHistory { archive: all, history: &query.history })
+
+    let live = WithHistory { archive: all, history: &query.history };
+    let older = older.as_ref().map(|archive| WithHistory { archive, history: &[] });
+    archive::answer(query, &query.asked, &Joined::of(&live, older.as_ref(), query.retention)?)
 }
 
 impl Query {

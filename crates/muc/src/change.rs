@@ -355,6 +355,8 @@ pub struct Retracted {
     /// A digest of the sender with each id by which a correction could name the message. Since feature level 16.
     /// From level 18 on, a digest of the stanza id alone may follow. It reveals a repeated retraction.
     pub id_digests: Vec<u64>,
+    /// The [position](conclave_xmpp::archive::joined) of an imported message, whose stanza id names none. Since feature level 22.
+    pub imported_at: Option<u64>,
 }
 
 /// A change of a room's configuration (§10.2), with its consequences for the occupants.

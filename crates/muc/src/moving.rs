@@ -9,7 +9,10 @@ use compact_str::CompactString;
 use conclave_xmpp::{BareJid, Element, Timestamp, ns, stanza_text};
 
 use crate::affiliation::Affiliate;
+use crate::archive::Retention;
+use crate::features::retention;
 use crate::features::{affiliation_change, membership_dates, offline_copies};
+use crate::request::Context;
 use crate::request::Service;
 use crate::room::Room;
 pub use message::ImportedMessage;
@@ -54,7 +57,7 @@ pub fn list_items(answer: Element) -> Vec<Element> {
     answer.into_children().filter(|item| item.is("item", ns::MUC_ADMIN)).collect()
 }
 
-/// Marks a room that an import has created, until its first live message.
+/// Where the imported messages of a part of an archive end.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ImportMark {
     /// The stanza id of the last imported message; empty before the first.
@@ -101,6 +104,17 @@ impl RoomHead {
         Ok(RoomHead { jid, form: form.ok_or("the room's configuration form is missing")?, items, vcard, subject, time: None })
     }
 
+    /// Whether the room showed real JIDs to everybody.
+    pub fn shows_jids(&self) -> bool {
+        form::translate(&self.form, &Service::default()).is_ok_and(|form| form.config.non_anonymous)
+    }
+
+    /// What the room's own limits show now.
+    pub fn limits(&self, context: &Context) -> Retention {
+        let config = form::translate(&self.form, &Service::default()).map(|form| form.config).unwrap_or_default();
+        retention::of_room(&config, context.now, &context.service.clock_gaps)
+    }
+
     /// The elements, in the order of a file.
     pub fn elements(&self) -> impl Iterator<Item = &Element> {
         [&self.form].into_iter().chain(&self.items).chain(&self.vcard).chain(&self.subject)
@@ -112,15 +126,28 @@ impl RoomHead {
     }
 }
 
+/// The attributes that carry a mark in the answer to [`crate::service_request::ServiceRequest::ReadHead`].
+#[derive(Clone, Copy)]
+pub struct MarkNames {
+    last: &'static str,
+    time: &'static str,
+}
+
+/// The mark of the live part.
+pub const LIVE_MARK: MarkNames = MarkNames { last: "imported", time: "time" };
+
+/// The mark of the older part.
+pub const OLDER_MARK: MarkNames = MarkNames { last: "merged", time: "merged-time" };
+
 impl ImportMark {
-    /// Reads the mark in the answer to [`crate::service_request::ServiceRequest::ReadHead`].
-    pub fn read(answer: &Element) -> Option<ImportMark> {
-        Some(ImportMark { last: answer.attribute("imported")?.into(), time: Timestamp::parse(answer.attribute("time")?)? })
+    /// Reads a mark in the answer to [`crate::service_request::ServiceRequest::ReadHead`].
+    pub fn read(answer: &Element, names: MarkNames) -> Option<ImportMark> {
+        Some(ImportMark { last: answer.attribute(names.last)?.into(), time: Timestamp::parse(answer.attribute(names.time)?)? })
     }
 
-    pub(crate) fn write(&self, answer: &mut Element) {
-        answer.set("imported", &self.last);
-        answer.set("time", &self.time.to_string());
+    pub(crate) fn write(&self, answer: &mut Element, names: MarkNames) {
+        answer.set(names.last, &self.last);
+        answer.set(names.time, &self.time.to_string());
     }
 }
 

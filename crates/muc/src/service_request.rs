@@ -54,7 +54,11 @@ pub enum ServiceRequest {
         shows_jids: bool,
         /// The `<result/>` elements of XEP-0313.
         results: Vec<Element>,
+        /// Whether they go into the older part of the archive. Since feature level 22.
+        is_older: bool,
     },
+    /// Wipe the message with this stanza id, because an import's file has its retraction. Since feature level 22.
+    ImportRetraction(String),
     /// Take the subject from this `<message/>` of another server, or remove it.
     ImportSubject(Option<Element>),
     /// Give a member the wish for copies of the talk, or take it away, as its file says. Since feature level 21.
@@ -234,10 +238,11 @@ impl ServiceRequest {
                 (IqKind::Set, own("create").with_child(form(options)).with_children(items))
             }
             ServiceRequest::BeginImport(options) => (IqKind::Set, own("begin-import").with_child(form(options))),
-            ServiceRequest::Import { after, shows_jids, results } => {
+            ServiceRequest::Import { after, shows_jids, results, is_older } => {
                 let import = own("import").with("after", after).with_some("shows-jids", shows_jids.then_some("true"));
-                (IqKind::Set, import.with_children(results.iter().cloned()))
+                (IqKind::Set, import.with_some("older", is_older.then_some("true")).with_children(results.iter().cloned()))
             }
+            ServiceRequest::ImportRetraction(id) => (IqKind::Set, own("retract").with("id", id).with("import", "true")),
             ServiceRequest::ImportSubject(stanza) => (IqKind::Set, own("import-subject").with_children(stanza.clone())),
             ServiceRequest::ImportWish { jid, wants_copies } => (
                 IqKind::Set,

@@ -69,6 +69,8 @@ pub struct RoomState {
     pub trimming: Option<Arc<Trimming>>,
     /// How far an import has come; `None` unless the room may take imported messages.
     pub imported: Option<ImportMark>,
+    /// The end of the archive's older part; `None` if it has none. Since feature level 22.
+    pub merged: Option<ImportMark>,
     /// The invite tokens, the oldest first (XEP-0488).
     pub invite_tokens: Arc<Vec<InviteToken>>,
     /// Who has been removed since the oldest of those tokens was issued. Since feature level 21.

@@ -2,7 +2,9 @@
 //! reads messages from a [`MessageSource`].
 
 mod account_message;
+pub mod file_retractions;
 mod folding;
+pub mod joined;
 mod later_edits;
 mod page;
 mod request;
@@ -12,18 +14,16 @@ mod source;
 mod ties;
 pub mod unread;
 
-use std::collections::BTreeMap;
-
 use crate::{
     BareJid, Condition, Element, Encoded, Fragment, Iq, Stamp, Stanza, StanzaError, StanzaName, StanzaWriter, Timestamp, ns,
 };
 pub use account_message::AccountMessage;
 pub use folding::searchable;
+pub use joined::{Joined, Placed};
 use page::Found;
 pub use request::{ArchiveRequest, InvalidQuery, PagePosition, SEARCH_FIELDS, Selection, form, search_offer};
 pub use scanned::ScannedMessage;
 pub use search::{Words, contains_phrase};
-use source::Retained;
 pub use source::{Extent, InMemory, MessagePage, MessageSource, Retention, Wanted, scan};
 
 /// Every stanza id begins with its log index, in this many hexadecimal digits.
@@ -85,15 +85,12 @@ pub fn place_of(id: &str) -> Option<u64> {
 pub fn answer<Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
     query: &Q,
     asked: &ArchiveRequest,
-    retention: Retention,
-    all: &S,
+    source: &Joined<S>,
 ) -> Result<Vec<Encoded>, S::Damage> {
-    let source = &Retained { all, extent: all.extent(retention)? };
     let selection = match asked {
         ArchiveRequest::Metadata => return metadata(query, source).map(|answer| vec![answer]),
         ArchiveRequest::Unread { after } => {
-            let retained = Wanted { after: source.extent.after, ..Wanted::default() };
-            let count = unread::count(query, after.clone(), retained, all)?;
+            let count = unread::count(query, after.clone(), source)?;
             return Ok(vec![query.iq().result(Some(&count))]);
         }
         ArchiveRequest::Messages(selection) => selection,
@@ -104,11 +101,11 @@ pub fn answer<Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
     })
 }
 
-fn metadata<S: MessageSource>(query: &impl ArchiveQuery, source: &Retained<S>) -> Result<Encoded, S::Damage> {
+fn metadata<S: MessageSource>(query: &impl ArchiveQuery, source: &Joined<S>) -> Result<Encoded, S::Damage> {
     let mut ends = Vec::new();
     for (name, newest) in [("start", false), ("end", true)] {
         if let Some(kept) = source.page(&Wanted { newest, max: 1, ..Wanted::default() })?.messages.first() {
-            let stamp = ties::stamp(kept, source.all)?.to_string();
+            let stamp = ties::stamp(kept, source)?.to_string();
             ends.push(Element::new(name, ns::MAM).with("id", kept.stanza_id()).with("timestamp", &stamp));
         }
     }
@@ -121,7 +118,7 @@ type Searched<T, S> = Result<Result<T, StanzaError>, <S as MessageSource>::Damag
 fn find<'a, Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
     query: &'a Q,
     selection: &'a Selection,
-    source: &Retained<S>,
+    source: &Joined<S>,
 ) -> Searched<Found<'a, Q>, S> {
     let wanted = match wanted(query, selection, source)? {
         Ok(wanted) => wanted,
@@ -136,9 +133,9 @@ fn find<'a, Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
     Ok(Ok(if counts { found.counted(wanted, source)? } else { found.read(wanted, source)? }))
 }
 
-/// Converts the page's boundaries from stanza ids to log indexes. An unknown id is an error, because a guessed position could
+/// Converts the page's boundaries from stanza ids to positions. An unknown id is an error, because a guessed position could
 /// make the client miss messages between two pages.
-fn wanted<S: MessageSource>(query: &impl ArchiveQuery, selection: &Selection, source: &Retained<S>) -> Searched<Wanted, S> {
+fn wanted<S: MessageSource>(query: &impl ArchiveQuery, selection: &Selection, source: &Joined<S>) -> Searched<Wanted, S> {
     let (after, before, newest) = match &selection.page {
         PagePosition::First => (None, None, false),
         PagePosition::After(id) => (Some(id), None, false),
@@ -156,10 +153,10 @@ fn wanted<S: MessageSource>(query: &impl ArchiveQuery, selection: &Selection, so
     let [after_id, after, before_id, before] = places;
     let (after, before) = (after.max(after_id), [before, before_id].into_iter().flatten().min());
     let wanted = Wanted { after, before, newest, max: selection.max, ..Wanted::default() };
-    ties::within_times(wanted, selection, source.all).map(Ok)
+    ties::within_times(wanted, selection, source).map(Ok)
 }
 
-/// The log index that the stanza id `id` refers to; `None` if the id is unknown.
+/// The position that the stanza id `id` refers to; `None` if the id is unknown.
 ///
 /// Clients catch up from the last id that they saw, so even the id of an unarchived message is accepted. But the id counts as
 /// unknown if later messages may have expired. The client then gets an error, and so learns that it has missed messages.
@@ -167,34 +164,21 @@ fn bound<S: MessageSource>(
     query: &impl ArchiveQuery,
     selection: &Selection,
     id: &str,
-    source: &Retained<S>,
+    source: &Joined<S>,
 ) -> Result<Option<u64>, S::Damage> {
-    let Some(place) = place_of(id).filter(|_| selection.issued.iter().any(|issued| issued == id)) else {
-        return Ok(places(&[id], source)?.pop_first().map(|(_, place)| place));
-    };
-    // Check that no message after `place` has expired. Messages expire oldest first, so finding one at or before `place` proves
-    // it. So does finding the archive's very first message, whose index is the archive's id.
-    let (_, archive) = query.archive();
-    let before = Some(place.max(archive).saturating_add(1));
-    let is_whole = archive == 0
-        || !source.page(&Wanted { before, newest: true, max: 1, ..Wanted::default() })?.messages.is_empty()
-        || (source.extent.after.is_none() && source.all.has_hidden_start()?);
-    Ok(is_whole.then_some(place))
-}
+    let issued_at = place_of(id).filter(|_| selection.issued.iter().any(|issued| issued == id));
 
-/// The log indexes of the visible messages with these ids. An imported id can look as if it named an index.
-fn places<S: MessageSource>(ids: &[&str], source: &Retained<S>) -> Result<BTreeMap<String, u64>, S::Damage> {
-    let (mut places, mut others) = (BTreeMap::new(), Vec::new());
-    for id in ids {
-        match place_of(id).map(|index| source.at(index)).transpose()?.flatten().filter(|kept| kept.stanza_id() == *id) {
-            Some(kept) => _ = places.insert((*id).to_owned(), kept.index()),
-            None => others.push(*id),
-        }
+    // A merge can bring back a message with an id that this archive has issued.
+    if (issued_at.is_none() || source.has_older_part())
+        && let Some((_, position)) = source.positions(&[id])?.pop_first()
+    {
+        return Ok(Some(position));
     }
-    if !others.is_empty() {
-        places.extend(source.all.imported(&others)?.into_iter().filter(|(_, place)| Some(*place) > source.extent.after));
-    }
-    Ok(places)
+    let Some(place) = issued_at else { return Ok(None) };
+
+    let (_, archive) = query.archive();
+    let is_whole = archive == 0 || source.is_whole_after(place, archive)?;
+    Ok(joined::position_of(id).filter(|_| is_whole))
 }
 
 fn unknown(id: &str) -> StanzaError {
@@ -206,9 +190,9 @@ fn by_ids<'a, Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
     query: &'a Q,
     selection: &'a Selection,
     wanted: &Wanted,
-    source: &Retained<S>,
+    source: &Joined<S>,
 ) -> Searched<Found<'a, Q>, S> {
-    let places = places(&Vec::from_iter(selection.ids.iter().map(String::as_str)), source)?;
+    let places = source.positions(&Vec::from_iter(selection.ids.iter().map(String::as_str)))?;
     let mut ids: Vec<_> = selection.ids.iter().map(|id| (places.get(id), id)).collect();
     ids.sort_unstable();
     ids.dedup();
@@ -218,10 +202,12 @@ fn by_ids<'a, Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
     let (mut found, mut count, mut has_all) = (Found::nothing(query, selection), 0, true);
     for (place, id) in ids {
         let kept = place.map(|place| source.at(*place)).transpose()?.flatten();
-        let Some(kept) = kept.filter(|kept| !query.hides(kept.index(), &kept.scanned())) else { return Ok(Err(unknown(id))) };
-        if wanted.takes(&kept) && found.takes(&kept, source.all)? {
+        let Some(kept) = kept.filter(|kept| !query.hides(kept.record.index(), &kept.scanned())) else {
+            return Ok(Err(unknown(id)));
+        };
+        if wanted.takes(&kept) && found.takes(&kept, source)? {
             count += 1;
-            has_all = has_all && found.add(&kept, ties::stamp(&kept, source.all)?);
+            has_all = has_all && found.add(&kept, ties::stamp(&kept, source)?);
         }
     }
     (found.complete, found.count) = (has_all, (selection.max == 0).then_some(count));

@@ -336,6 +336,8 @@ features! {
     RemoteDuplicates = 22,
     /// A wish for copies that outlasts an admin's change of the reserved nick.
     LastingWishes = 22,
+    /// The older part of an archive, and the retraction of imported messages.
+    OlderParts = 22,
 }
 
 impl Feature {

@@ -16,9 +16,18 @@ const WITHOUT_CLUSTER: [&str; 5] = ["dev", "demo", "prepare", "setup", "generate
 /// These start and stop nodes, so each run or a step of its own plays them.
 const OF_OTHER_STEPS: [&str; 3] = ["serve", "cluster roll", "backup salvage"];
 
-/// With these, the operator accepts a loss or an outage. I38 is about all other commands and flags.
-const FORCED: [&str; 8] =
-    ["trash erase", "--now", "--erase-files", "--yes", "--force", "--accept-loss", "--accept-clocks", "--replace-accounts"];
+/// With these, the operator accepts a loss, an outage or new readers. I38 is about all other commands and flags.
+const FORCED: [&str; 9] = [
+    "trash erase",
+    "--now",
+    "--erase-files",
+    "--yes",
+    "--force",
+    "--accept-loss",
+    "--accept-clocks",
+    "--replace-accounts",
+    "--merge",
+];
 
 /// The run adds the node's directory by itself.
 const OF_EVERY_COMMAND: [&str; 3] = ["--dir", "--config", "--help"];

@@ -5,8 +5,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
+use conclave_xmpp::archive::joined::{cursor_of, position_at};
 use conclave_xmpp::archive::unread::{ScanLimit, UnreadCount, scan_back};
-use conclave_xmpp::archive::{AccountMessage, ArchiveRecord, MessageSource, Retention, Wanted};
+use conclave_xmpp::archive::{AccountMessage, ArchiveRecord, Joined, MessageSource, Placed, Retention, Wanted};
 use conclave_xmpp::{BareJid, Element, Encoded, Feature, Iq, StanzaError, ns};
 
 use super::conversations::PAGE_BYTES_MAX;
@@ -25,7 +26,7 @@ pub struct DirectChats {
     iq: Iq,
     /// The read markers and the blocklist at the time of the request.
     data: AccountData,
-    /// The cursor: the page has the chats whose last message precedes this log index.
+    /// The cursor: the page has the chats whose last message precedes this position.
     before: Option<u64>,
 }
 
@@ -38,8 +39,8 @@ fn get(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {
     }
     check_name(query.payload, "conversations")?;
 
-    let before = query.payload.attribute("after").map(str::parse::<u64>).transpose();
-    let before = before.map_err(|_| bad_request("the cursor must be the `next` of a page of direct chats"))?;
+    let before = query.payload.attribute("after").map(str::parse::<i64>).transpose();
+    let before = before.map_err(|_| bad_request("the cursor must be the `next` of a page of direct chats"))?.map(position_at);
     Ok(QueryOutcome::DirectChats(Box::new(DirectChats { iq: query.request.iq.clone(), data: query.data.clone(), before })))
 }
 
@@ -62,9 +63,10 @@ impl DirectChats {
         source: &S,
         retention: Retention,
     ) -> Result<Encoded, S::Damage> {
-        let retained = Wanted { after: source.extent(retention)?.after, ..Wanted::default() };
+        let older = source.older();
+        let source = &Joined::of(source, older.as_ref(), retention)?;
         let mut scan = ChatScan { asked: self, chats: BTreeMap::new(), has_gap: false };
-        let mut stop = scan.read(source, retained)?;
+        let mut stop = scan.read(source, Wanted::default())?;
 
         // The cursor may lead beyond the reach of one scan. The second goes on from there, and the third jumps to the cursor.
         for may_jump in [false, true] {
@@ -73,7 +75,7 @@ impl DirectChats {
             if before < reached {
                 scan.note_gap();
             }
-            stop = scan.read(source, Wanted { before: Some(before), ..retained })?;
+            stop = scan.read(source, Wanted { before: Some(before), ..Wanted::default() })?;
         }
         Ok(self.iq.result(Some(&scan.into_page(stop))))
     }
@@ -87,15 +89,19 @@ struct ChatScan<'a> {
 }
 
 struct Row {
-    /// The log index of the chat's last message.
-    index: u64,
+    /// The position of the chat's last message.
+    position: u64,
     peer: BareJid,
     count: UnreadCount,
 }
 
 impl ChatScan<'_> {
-    /// Returns the log index at which it has stopped, if older records are left.
-    fn read<S: MessageSource<Record = AccountMessage>>(&mut self, source: &S, range: Wanted) -> Result<Option<u64>, S::Damage> {
+    /// Returns the position at which it has stopped, if older records are left.
+    fn read<S: MessageSource<Record = AccountMessage>>(
+        &mut self,
+        source: &Joined<S>,
+        range: Wanted,
+    ) -> Result<Option<u64>, S::Damage> {
         let read = |wanted: &Wanted| source.page(wanted);
         scan_back(read, range, SCAN, |record| {
             self.add(record);
@@ -108,7 +114,9 @@ impl ChatScan<'_> {
         self.chats.values_mut().for_each(UnreadCount::note_gap);
     }
 
-    fn add(&mut self, record: &AccountMessage) {
+    fn add(&mut self, placed: &Placed<AccountMessage>) {
+        let record = &placed.record;
+
         // The private messages of all occupants would form one chat with their room.
         if self.asked.data.blocks(&record.account, record.peer()) || record.is_of_room() {
             return;
@@ -116,7 +124,7 @@ impl ChatScan<'_> {
 
         let count = self.chat_with(record.peer().to_bare());
         if !count.is_done() {
-            count.add(record, &record.scanned());
+            count.add(placed, &record.scanned());
         }
     }
 
@@ -133,24 +141,24 @@ impl ChatScan<'_> {
 
     /// The newest chats after the cursor, as many as fit, sorted by address.
     fn into_page(self, stop: Option<u64>) -> Element {
-        let rows = self.chats.into_iter().filter_map(|(peer, count)| Some(Row { index: count.last_index()?, peer, count }));
-        let mut rows: Vec<Row> = rows.filter(|row| self.asked.before.is_none_or(|before| row.index < before)).collect();
-        rows.sort_unstable_by_key(|row| Reverse(row.index));
+        let rows = self.chats.into_iter().filter_map(|(peer, count)| Some(Row { position: count.last_position()?, peer, count }));
+        let mut rows: Vec<Row> = rows.filter(|row| self.asked.before.is_none_or(|before| row.position < before)).collect();
+        rows.sort_unstable_by_key(|row| Reverse(row.position));
 
         let mut page = BTreeMap::new();
         let mut written = String::new();
         let mut next = stop;
-        for Row { index, peer, count } in rows {
+        for Row { position, peer, count } in rows {
             let chat = count.fill(Element::new("chat", ns::UNREAD).with("jid", peer.as_str()), stop.is_none());
             chat.write(&mut written, ns::UNREAD);
             if written.len() > PAGE_BYTES_MAX {
-                next = Some(index + 1);
+                next = Some(position + 1);
                 break;
             }
             page.insert(peer, chat);
         }
 
-        let next = next.map(|index| index.to_string());
+        let next = next.map(|position| cursor_of(position).to_string());
         Element::new("conversations", ns::UNREAD).with_some("next", next.as_deref()).with_children(page.into_values())
     }
 }

@@ -5,7 +5,8 @@
 
 use std::fmt;
 
-use conclave_xmpp::archive::{AccountMessage, MessageSource, Retention, Wanted};
+use conclave_xmpp::archive::joined::{cursor_of, position_at};
+use conclave_xmpp::archive::{AccountMessage, Joined, MessageSource, Retention, Wanted};
 use conclave_xmpp::delay::delay;
 use conclave_xmpp::ns::PIE;
 use conclave_xmpp::{BareJid, Element, Encoded, Jid, Timestamp, ns};
@@ -31,8 +32,8 @@ pub enum ExportCursor {
     Contacts,
     /// The vCard, private XML and PEP. They share a page, so that no item lacks the access model of its node.
     Storage,
-    /// The archived messages after this log index.
-    Archive(u64),
+    /// The archived messages after this [cursor](cursor_of). 0 stands for all.
+    Archive(i64),
     /// Only the reports of spam in the archive. They are no page of the document. Since feature level 20.
     Reports(ReportCursor),
     /// Only the offline messages that the archive lacks. They fit after the first page. Since feature level 21.
@@ -56,7 +57,10 @@ impl ExportCursor {
             "storage" => Some(ExportCursor::Storage),
             "offline" => Some(ExportCursor::Offline),
             _ if text.starts_with("reports-") => ReportCursor::parse(text).map(ExportCursor::Reports),
-            _ => text.strip_prefix("archive-")?.parse().ok().map(ExportCursor::Archive),
+            _ => {
+                let cursor: i128 = text.strip_prefix("archive-")?.parse().ok()?;
+                cursor.min(i64::MAX.into()).try_into().ok().map(ExportCursor::Archive)
+            }
         }
     }
 }
@@ -124,18 +128,22 @@ impl ExportPage {
     /// A page [`ExportCursor::Archive`].
     pub fn archive<S: MessageSource<Record = AccountMessage>>(
         source: &S,
-        after: u64,
+        mut after: i64,
         retention: Retention,
     ) -> Result<ExportPage, S::Damage> {
-        let (mut xml, mut after) = (String::new(), source.extent(retention)?.after.unwrap_or(0).max(after));
+        let older = source.older();
+        let source = Joined::of(source, older.as_ref(), retention)?;
+
+        let mut xml = String::new();
         loop {
-            let read = source.page(&Wanted { after: Some(after), max: READ_MESSAGES, ..Wanted::default() })?;
+            let position = (after != 0).then(|| position_at(after));
+            let read = source.page(&Wanted { after: position, max: READ_MESSAGES, ..Wanted::default() })?;
             for message in &read.messages {
                 if xml.len() >= ARCHIVE_PAGE_BYTES {
                     return Ok(ExportPage { xml, next: Some(ExportCursor::Archive(after)) });
                 }
-                write_message(new_line(&mut xml), message);
-                after = message.index;
+                write_message(new_line(&mut xml), &message.record);
+                after = cursor_of(message.position);
             }
             if read.complete || read.messages.is_empty() {
                 return Ok(ExportPage::last(xml));

@@ -10,15 +10,17 @@ mod tombstone;
 
 use std::sync::Arc;
 
+use conclave_xmpp::archive::joined::live_part;
 use conclave_xmpp::{BareJid, Feature, Jid, Message, StanzaError, Timestamp};
 
+use super::import::messages::BATCH_RETRACTIONS_MAX;
 use super::messages::must_arrive;
 use super::pending::PendingChange;
 use crate::files::FileLink;
 use crate::planted::{self, Bug};
-use crate::{AccountStep, DataChange, Decision};
+use crate::{AccountData, AccountStep, DataChange, Decision};
 pub use revision::WipeKey;
-pub(crate) use revision::{conversation, digest};
+pub(crate) use revision::{Revision, conversation, digest};
 use search::Linking;
 pub use search::{FoundMessage, WipeSearch, WipesFound};
 pub use tombstone::{blank_tombstone, is_tombstone};
@@ -48,6 +50,8 @@ pub enum WipeTarget {
         /// Whether the search may go far back. Strangers of other servers can make addresses for free, so theirs does not.
         is_thorough: bool,
     },
+    /// The imported message with this stanza id.
+    Imported(Arc<str>),
     /// Messages that no client has taken.
     Undelivered(Undelivered),
 }
@@ -72,6 +76,13 @@ impl Undelivered {
 
 pub(crate) fn is_retraction(account: &BareJid, from: &Jid, to: &Jid, message: &Message) -> bool {
     WipeKey::of_retracted(account, from, to, message).is_some()
+}
+
+impl AccountData {
+    /// Whether an import must wait with its retractions, so that it leaves marks to the user.
+    pub fn has_many_wipes(&self) -> bool {
+        self.wipes.entries().len() + BATCH_RETRACTIONS_MAX > STRANGERS_MARKS_MAX
+    }
 }
 
 impl Decision {
@@ -101,6 +112,19 @@ impl Decision {
         Ok(())
     }
 
+    /// The marks for the messages with these stanza ids, which an import's file retracts.
+    pub(super) fn marks_of_import(&self, account: &BareJid, ids: &[String]) -> Option<Vec<AccountStep>> {
+        if ids.len() > BATCH_RETRACTIONS_MAX || !self.has(Feature::OlderParts) {
+            return None;
+        }
+
+        let mark = |id: &str| {
+            let due = DueWipe { time: self.at.now, target: WipeTarget::Imported(id.into()) };
+            AccountStep::Data(account.clone(), DataChange::Wipe(WipeKey::of_imported(id), Some(due)))
+        };
+        ids.iter().map(|id| tombstone::short_id(id).map(mark)).collect()
+    }
+
     /// Marks `account` for the purge of a sender.
     pub fn purge_undelivered(&mut self, account: &BareJid, purged: &Undelivered) {
         let due = DueWipe { time: self.at.now, target: WipeTarget::Undelivered(purged.clone()) };
@@ -120,7 +144,7 @@ impl Decision {
         }
 
         // The account may have been erased during the search.
-        if let Some(tombstone) = found.tombstone.as_ref().filter(|tombstone| Some(tombstone.archive) == data.archive) {
+        if let Some(tombstone) = found.tombstone.as_ref().filter(|tombstone| Some(live_part(tombstone.archive)) == data.archive) {
             self.push(AccountStep::Wipe(Box::new(tombstone.clone())));
         }
     }

@@ -64,7 +64,7 @@ fn a_key_is_found_in_any_segment_but_only_for_its_owner() {
             found.push(record.index);
             true
         };
-        archive.reader().find_imported(owner, &[imported_part(key)].into(), note).unwrap();
+        archive.reader().find_imported(&[owner], &[imported_part(key)].into(), note).unwrap();
         assert_eq!(found, expected, "{owner} {key}");
     }
 }

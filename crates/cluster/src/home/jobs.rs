@@ -5,6 +5,7 @@
 
 use conclave_muc::archive::LookedUp;
 use conclave_muc::consent::{NoVerdict, Verdict};
+use conclave_muc::trimming::PartEnds;
 use conclave_muc::{BackendSettings, Context, EntryRules};
 use conclave_xmpp::{Encoded, StanzaError};
 
@@ -53,8 +54,8 @@ pub enum JobResult {
     ReadAccount(Box<AccountRead>, Result<ReadResult, StanzaError>),
     /// The message and its corrections, or why they were not found.
     LookUp(LookingUp, LookedUp),
-    /// The log index of that message, or 0. `None` if the archive is incomplete, or could not be read.
-    FindHidden(Box<FindingHidden>, Option<u64>),
+    /// The last such message of each part. `None` if the archive is incomplete, or could not be read.
+    FindHidden(Box<FindingHidden>, Option<PartEnds>),
     /// The rooms of the other nodes.
     Count {
         /// The count that has ended.

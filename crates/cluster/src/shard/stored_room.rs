@@ -145,6 +145,7 @@ impl Difference {
                 && before.archive == after.archive
                 && before.trimming == after.trimming
                 && before.imported == after.imported
+                && before.merged == after.merged
                 && before.created == after.created
                 && before.creator == after.creator
                 && before.is_recoverable == after.is_recoverable

@@ -183,6 +183,9 @@ impl Shard {
         if matches!(entry.change, Change::Trim(_)) {
             self.trash.edit_sharers(after.archive(), |room| room.follow_trim(after.trimmed()));
         }
+        if matches!(&entry.change, Change::Import(imported) if imported.is_older) {
+            self.trash.edit_sharers(after.archive(), |room| room.follow_merge(after));
+        }
         if !applied.trashes {
             return;
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use conclave_muc::change::{InviteToken, Invited, RemoteLine};
 use conclave_muc::effect::GroupchatMessage as Said;
 use conclave_muc::moving::ImportMark;
-use conclave_muc::trimming::Trimming;
+use conclave_muc::trimming::{PartEnds, Trimming};
 use conclave_muc::versions::{
     AffiliationVersions, Follows, ListVersion, PresenceChange, PresenceVersions, Reaffiliated, Versions,
 };
@@ -37,7 +37,8 @@ pub(crate) fn encode_head(jid: &BareJid, state: &RoomState) -> Vec<u8> {
         used_ms: state.used.map(|used| used.0),
         archive: state.archive,
         trimming: state.trimming.as_ref().map(|trimming| log::encode_trimming(trimming).encode_to_vec()),
-        imported: state.imported.as_ref().map(|mark| proto::ImportMark { last: mark.last.to_string(), time_ms: mark.time.0 }),
+        imported: state.imported.as_ref().map(wire_mark),
+        merged: state.merged.as_ref().map(wire_mark),
         invite_tokens: state.invite_tokens.iter().map(|token| encode_token(token).encode_to_vec()).collect(),
         removals: state.removals.iter().map(|(id, serial)| proto::Removal { id: id.to_string(), serial: *serial }).collect(),
         created_ms: state.created.map(|created| created.0),
@@ -62,7 +63,8 @@ pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<(BareJid, RoomState)> {
         used: head.used_ms.map(Timestamp),
         archive: head.archive,
         trimming: head.trimming.as_deref().map(read_trimming).transpose()?,
-        imported: head.imported.map(|mark| ImportMark { last: mark.last.into(), time: Timestamp(mark.time_ms) }),
+        imported: head.imported.map(read_mark),
+        merged: head.merged.map(read_mark),
         invite_tokens: head.invite_tokens.iter().map(|token| read_token(token)).collect::<Decoded<Vec<_>>>()?.into(),
         removals: head.removals.into_iter().map(|removal| (removal.id.into(), removal.serial)).collect(),
         created: head.created_ms.map(Timestamp),
@@ -93,6 +95,14 @@ pub(crate) fn as_recoverable(bytes: &[u8]) -> Decoded<Vec<u8>> {
     let (jid, mut state) = decode_head(bytes)?;
     state.is_recoverable = !state.config.persistent;
     Ok(if state.is_recoverable { encode_head(&jid, &state) } else { bytes.to_vec() })
+}
+
+fn wire_mark(mark: &ImportMark) -> proto::ImportMark {
+    proto::ImportMark { last: mark.last.to_string(), time_ms: mark.time.0 }
+}
+
+fn read_mark(mark: proto::ImportMark) -> ImportMark {
+    ImportMark { last: mark.last.into(), time: Timestamp(mark.time_ms) }
 }
 
 fn read_key(key: Vec<u8>) -> Decoded<[u8; 32]> {
@@ -164,7 +174,9 @@ pub(crate) fn encode_room_tombstone(jid: &BareJid, tombstone: &RoomTombstone) ->
         reason: tombstone.reason.clone(),
         creator: tombstone.creator,
         archive: tombstone.kept.map(|kept| kept.archive),
-        trimmed: tombstone.kept.map_or(0, |kept| kept.trimmed),
+        trimmed: tombstone.kept.map_or(0, |kept| kept.trimmed.live),
+        trimmed_older: tombstone.kept.map_or(0, |kept| kept.trimmed.older),
+        merged_until_ms: tombstone.kept.and_then(|kept| kept.merged_until).map(|until| until.0),
         occupant_key: tombstone.kept.map(|kept| kept.occupant_key.to_vec()).unwrap_or_default(),
     }
     .encode_to_vec()
@@ -173,9 +185,11 @@ pub(crate) fn encode_room_tombstone(jid: &BareJid, tombstone: &RoomTombstone) ->
 pub(crate) fn decode_room_tombstone(bytes: &[u8]) -> Decoded<(BareJid, RoomTombstone)> {
     let tombstone = proto::Grave::decode(bytes).map_err(Undecodable::garbled)?;
     let alternate = tombstone.alternate.as_deref().map(BareJid::from_stored);
+    let trimmed = PartEnds { live: tombstone.trimmed, older: tombstone.trimmed_older };
+    let merged_until = tombstone.merged_until_ms.map(Timestamp);
     let kept = tombstone
         .archive
-        .map(|archive| Ok(KeptArchive { archive, occupant_key: read_key(tombstone.occupant_key)?, trimmed: tombstone.trimmed }))
+        .map(|archive| Ok(KeptArchive { archive, occupant_key: read_key(tombstone.occupant_key)?, trimmed, merged_until }))
         .transpose()?;
     Ok((
         BareJid::from_stored(&tombstone.jid),

@@ -258,7 +258,7 @@ fn a_lookup_by_the_senders_id_says_when_it_has_not_seen_all_messages() {
     bench.ask_each("ann", [join("Ann"), open(), say("one").with("id", "1"), say("two")]);
     let [first, later] = <[_; 2]>::try_from(bench.kept().to_vec()).unwrap();
     let given_by = first.message.occupant_id.clone();
-    let lookup = Lookup { room: bench.room.clone(), archive: first.archive, id: "1".into(), given_by };
+    let lookup = Lookup { room: bench.room.clone(), archive: first.archive, id: "1".into(), given_by, account: None };
 
     let later =
         ArchivedMessage { message: Arc::new(GroupchatMessage { occupant_id: None, ..(*later.message).clone() }), ..later };

@@ -89,7 +89,7 @@ impl Site {
     }
 
     fn trimmed(&self) -> u64 {
-        self.bench.replica.shard().room(&self.bench.room).unwrap().trimmed()
+        self.bench.replica.shard().room(&self.bench.room).unwrap().trimmed().live
     }
 }
 
@@ -191,7 +191,7 @@ fn every_room_of_an_archive_begins_behind_what_is_erased() {
     site.play(&[Hours(62), Stored("gamma")]);
 
     let sharer = &site.bench.replica.shard().trash().get(3).unwrap().room;
-    assert!(site.trimmed() > trimmed && sharer.trimmed() == site.trimmed());
+    assert!(site.trimmed() > trimmed && sharer.trimmed().live == site.trimmed());
 }
 
 fn create() -> ServiceRequest {

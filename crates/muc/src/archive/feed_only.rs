@@ -7,6 +7,7 @@
 use conclave_xmpp::content::retracted_id;
 use conclave_xmpp::{Feature, Fragment, Head, Message, MessageKind, ns, stanza_text};
 
+use super::live_part;
 use crate::change::Change;
 
 /// The ids of rooms' archives are log indexes, which never get this high.
@@ -17,12 +18,17 @@ pub fn feed_only_archive(archive: u64) -> u64 {
     archive | FEED_ONLY
 }
 
-/// The id of the room's own archive, given the archive id of any of its messages.
+/// The id of the part that a message belongs to, given its archive id. Feed-only messages belong to the live part.
 pub fn room_archive(archive: u64) -> u64 {
     archive & !FEED_ONLY
 }
 
-/// The archive ids of all stored messages of the room that has `archive`.
+/// The id of the archive of a room or an account, given the archive id of any of its messages.
+pub fn whole_archive(archive: u64) -> u64 {
+    live_part(room_archive(archive))
+}
+
+/// The archive ids of the stored messages that belong to the part with the id `archive`.
 pub fn both_archives(archive: u64) -> [u64; 2] {
     [archive, feed_only_archive(archive)]
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use conclave_xmpp::archive::{AccountMessage, ArchiveRecord, ScannedMessage};
 use conclave_xmpp::{BareJid, Element, FullJid, Nick, Timestamp, stanza_text};
 
-use super::room_archive;
+use super::{room_archive, whole_archive};
 use crate::affiliation::Affiliation;
 use crate::effect::GroupchatMessage;
 use crate::events::{EVENTS_ARCHIVE, EventRecord};
@@ -39,7 +39,7 @@ pub enum Archived {
     Event(Box<EventRecord>),
     /// A room's limits wipe its oldest messages.
     Trimmed {
-        /// The id of the room's archive.
+        /// The id of the part of the room's archive.
         archive: u64,
         /// The log index of the entry that wipes them.
         index: u64,
@@ -90,7 +90,7 @@ pub struct Sender {
 /// The archive record that replaces a retracted message.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Tombstone {
-    /// The id of the archive that holds the retracted message.
+    /// The id of the part of the archive that holds the retracted message.
     pub archive: u64,
     /// The log index of the retraction.
     pub index: u64,
@@ -143,7 +143,7 @@ impl Archived {
             Archived::Trimmed { archive, messages: wiped, .. } => {
                 messages.retain(|kept| room_archive(kept.archive) != archive || !wiped.contains(&kept.index));
             }
-            Archived::Ended { archive, .. } => messages.retain(|kept| room_archive(kept.archive) != archive),
+            Archived::Ended { archive, .. } => messages.retain(|kept| whole_archive(kept.archive) != archive),
         }
     }
 }

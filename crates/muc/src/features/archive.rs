@@ -8,7 +8,7 @@ use conclave_xmpp::{Condition, Feature, Head, Iq, Jid, ns};
 
 use crate::affiliation::Affiliation;
 use crate::archive::{self, ArchiveRequest, Archived, ArchivedMessage, InMemory, Query, Selection, Sender, place_of};
-use crate::change::{Change, Entry};
+use crate::change::{Change, Entry, Retraction};
 use crate::effect::{Audience, Effect, GroupchatMessage, What};
 use crate::features::access::{self, Viewer};
 use crate::features::{announcement, membership_dates, retention, retraction, trimming};
@@ -159,11 +159,19 @@ pub(crate) fn is_archived(change: &Change) -> bool {
     }
 }
 
+impl Retraction {
+    /// Whether it wipes an imported message, and adds nothing to the live part.
+    fn is_quiet_for_import(&self) -> bool {
+        self.feed_only && self.revisions.iter().any(|revision| revision.imported_at.is_some())
+    }
+}
+
 impl RoomState {
     /// Starts the archive if `entry` is the first one to be archived. The entry's index becomes the archive's id.
     pub(crate) fn note_archive(&mut self, entry: &Entry) {
         // Imported messages must precede all others.
-        self.imported.take_if(|_| is_archived(&entry.change));
+        let follows_file = matches!(&entry.change, Change::Retract(retraction) if retraction.is_quiet_for_import());
+        self.imported.take_if(|_| is_archived(&entry.change) && !follows_file);
         if entry.archives && self.config.archiving && self.archive.is_none() && is_archived(&entry.change) {
             self.archive = Some(entry.index);
         }
@@ -179,12 +187,13 @@ impl Room {
     /// Applies `entry` with [`Room::apply`], and appends the resulting changes to the archive to `archived`.
     pub fn apply_and_archive(&mut self, entry: &Entry, archived: &mut Vec<Archived>) -> Vec<Effect> {
         let (archive, tombstones) = (self.archive(), retraction::tombstones(self, entry));
-        archived.extend(trimming::wipe(self, entry));
+        archived.extend(trimming::wipes(self, entry));
 
         let effects = self.apply(entry);
         archived.extend(self.kept(entry, &effects).map(Archived::Kept));
-        if let (Change::Import(ImportedMessage { message, sender }), Some(archive)) = (&entry.change, self.archive()) {
+        if let (Change::Import(ImportedMessage { message, sender, is_older }), Some(archive)) = (&entry.change, self.archive()) {
             let (message, sender) = (message.clone(), sender.clone());
+            let archive = if *is_older { archive::older_part(archive) } else { archive };
             archived.push(Archived::Imported(ArchivedMessage { archive, index: entry.index, message, sender }));
         }
         archived.extend(tombstones.into_iter().map(Archived::Retracted));

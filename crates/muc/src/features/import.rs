@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{Condition, Element, ns};
+use conclave_xmpp::{Condition, Element, Feature, ns};
 
 use crate::change::{Change, Entry};
 use crate::effect::{Effect, GroupchatMessage};
 use crate::features::subject;
-use crate::moving::{BATCH_MESSAGES_MAX, ImportMark, ImportedMessage};
+use crate::moving::{BATCH_MESSAGES_MAX, ImportMark, ImportedMessage, LIVE_MARK, OLDER_MARK};
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq};
 use crate::room::{Outcome, Room};
@@ -21,7 +21,10 @@ pub(crate) fn check_no_kept_archive(room: &Room, context: &Context) -> Result<()
 
 pub(crate) fn head(iq: &RoomIq) -> Outcome {
     let mut answer = iq.room.head().map(|head| head.to_element());
-    iq.existing.imported.iter().zip(&mut answer).for_each(|(mark, answer)| mark.write(answer));
+    if let Some(answer) = &mut answer {
+        iq.existing.imported.iter().for_each(|mark| mark.write(answer, LIVE_MARK));
+        iq.existing.merged.iter().for_each(|mark| mark.write(answer, OLDER_MARK));
+    }
     iq.result(answer.as_ref())
 }
 
@@ -29,9 +32,17 @@ fn mark<'a>(iq: &RoomIq<'a>) -> Result<&'a ImportMark, Refusal> {
     iq.existing.imported.as_ref().ok_or_else(|| Refusal::conflict("the room has had a message since its import began"))
 }
 
-/// Appends the messages that follow the room's last one. A retry therefore adds just those that a failover has lost.
+/// Appends the messages that follow the last one of their part. A retry therefore adds just those that a failover has lost.
 pub(crate) fn decide_messages(iq: &RoomIq) -> Result<Outcome, Refusal> {
-    let (mark, asked) = (mark(iq)?, iq.payload);
+    let asked = iq.payload;
+    let is_older = asked.attribute("older").is_some();
+    let mark = if is_older {
+        iq.context.check_level(Feature::OlderParts)?;
+        iq.existing.merged.clone().unwrap_or_default()
+    } else {
+        mark(iq)?.clone()
+    };
+
     if iq.context.disk_full {
         return Err(Refusal::new(Condition::ResourceConstraint, "the disk of a node is full"));
     }
@@ -47,7 +58,7 @@ pub(crate) fn decide_messages(iq: &RoomIq) -> Result<Outcome, Refusal> {
         // Queries and expiry rely on times that never go back.
         time = imported.message.time.max(time).min(iq.context.now);
         Arc::make_mut(&mut imported.message).time = time;
-        changes.push(Change::Import(imported));
+        changes.push(Change::Import(ImportedMessage { is_older, ..imported }));
     }
     Ok(Outcome::LogEach { changes, reply: iq.stanza.result(None) })
 }
@@ -63,12 +74,22 @@ pub(crate) fn decide_subject(iq: &RoomIq) -> Result<Outcome, Refusal> {
     Ok(Outcome::Log(Change::ImportSubject(subject)))
 }
 
-pub(crate) fn apply(room: &mut Room, ImportedMessage { message, .. }: &ImportedMessage, entry: &Entry) -> Vec<Effect> {
+pub(crate) fn apply(room: &mut Room, ImportedMessage { message, is_older, .. }: &ImportedMessage, entry: &Entry) -> Vec<Effect> {
     if let Some(existing) = room.existing.as_deref_mut() {
-        existing.imported = Some(ImportMark { last: message.stanza_id.clone(), time: message.time });
+        let mark = if *is_older { &mut existing.merged } else { &mut existing.imported };
+        *mark = Some(ImportMark { last: message.stanza_id.clone(), time: message.time });
         existing.archive.get_or_insert(entry.index);
     }
     Vec::new()
+}
+
+impl Room {
+    /// Call this when `other` has extended the older part of the archive that this room shares.
+    pub fn follow_merge(&mut self, other: &Room) {
+        if let Some((existing, other)) = self.existing.as_deref_mut().zip(other.existing.as_deref()) {
+            existing.merged.clone_from(&other.merged);
+        }
+    }
 }
 
 pub(crate) fn apply_subject(room: &mut Room, subject: &Option<Subject>, entry: &Entry) -> Vec<Effect> {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use compact_str::CompactString;
+use conclave_xmpp::archive::joined::{LIVE, older_part};
 use conclave_xmpp::content::retracted_id;
 use conclave_xmpp::{
     BareJid, Condition, Element, ErrorKind, Feature, Fragment, IqKind, Message as MessageStanza, StanzaName, StanzaWriter, ns,
@@ -64,11 +65,21 @@ pub(crate) fn named(sent: &RoomMessage, existing: &RoomState, occupant: &Occupan
         }
     }
     let given_by = retracted.is_none().then(|| occupant.id.clone());
-    Ok(retracted.or(given).map(|id| Lookup { given_by, ..lookup(room, existing, id) }))
+
+    // An imported message may be of an earlier account with this name.
+    let is_first_holder = !existing.derived.generations.contains_key(&occupant.jid);
+    let account = (is_first_holder && sent.context.service.has(Feature::OlderParts)).then(|| occupant.jid.clone());
+    Ok(retracted.or(given).map(|id| Lookup { given_by, account, ..lookup(room, existing, id) }))
 }
 
 pub(super) fn lookup(room: &Room, existing: &RoomState, id: &str) -> Lookup {
-    Lookup { room: room.jid().clone(), archive: existing.archive.unwrap_or_default(), id: id.into(), given_by: None }
+    Lookup {
+        room: room.jid().clone(),
+        archive: existing.archive.unwrap_or_default(),
+        id: id.into(),
+        given_by: None,
+        account: None,
+    }
 }
 
 /// Lists a message's revisions: the original and its corrections. They come from the archive and the room's history. The revision
@@ -79,10 +90,13 @@ pub(super) fn revisions(existing: &RoomState, lookup: &Lookup, request: &RoomReq
     let archived = match &request.revisions {
         Some(LookedUp::Found(found)) => found.clone(),
         None if existing.archive.is_some() => return None,
-        None | Some(LookedUp::OutOfReach | LookedUp::Failed) => Vec::new(),
+        None | Some(LookedUp::OutOfReach | LookedUp::NotOwn | LookedUp::Failed) => Vec::new(),
     };
     let recent = existing.history.iter().chain(existing.subject.as_ref().map(|subject| &subject.message));
     let mut revisions = lookup.among(recent.map(|message| Revision::of(message)).chain(archived).collect());
+
+    let copied = existing.subject.as_ref().filter(|subject| revisions.iter().any(|revision| revision.is_source_of(subject)));
+    revisions.extend(copied.map(|subject| Revision::of(&subject.message)));
 
     for revision in &mut revisions {
         revision.is_wiped |= is_noted_as_retracted(existing, &revision.message.stanza_id);
@@ -105,6 +119,9 @@ pub(super) fn check_looked_up(
     match request.revisions {
         Some(LookedUp::OutOfReach) => {
             Err(Refusal::item_not_found("no recent message of yours has this id; use the stanza-id that the room assigned"))
+        }
+        Some(LookedUp::NotOwn) => {
+            Err(Refusal::forbidden("this imported message does not name you as its sender; ask a moderator"))
         }
         Some(LookedUp::Failed) => {
             let text = "the room's archive cannot be read now, so nothing was retracted; retry later";
@@ -301,6 +318,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let lookup = lookup(room, existing, id);
     let Some(found) = revisions(existing, &lookup, request) else { return Ok(Outcome::LookUp(Box::new(lookup))) };
     check_looked_up(existing, &lookup, &found, request)?;
+    check_found(existing, id, &found)?;
     wipes_a_message(&found, context)?;
     Ok(log_unless_repeated(iq, retraction, found))
 }
@@ -318,19 +336,28 @@ pub(super) fn log_unless_repeated(iq: &RoomIq, asked: Retraction, found: Vec<Rev
     }
 }
 
-/// Refuses an id that the room has not issued, and a reason that is too long.
+/// Refuses an id that no message of the room can have, and a reason that is too long.
 pub(super) fn check(iq: &RoomIq, retraction: &Retraction) -> Result<(), Refusal> {
-    let existing = iq.existing;
-    let id = retraction.id.as_str();
-    // Stanza ids from before feature level 4 cannot be verified. A room without a `created` time is older than that level, so it
-    // accepts any id in an old format.
-    let may_be_old = existing.created.is_none() && stanza_id::is_unsealed(id);
-    if shown(existing, id).is_none() && !existing.has_sealed(id) && !may_be_old {
-        return Err(Refusal::item_not_found("this room has no message with this id; use the stanza-id that the room assigned"));
+    let (existing, id) = (iq.existing, retraction.id.as_str());
+    let may_be_imported =
+        iq.context.service.has(Feature::OlderParts) && existing.archive.is_some() && message::ID.check(id).is_ok();
+    if !may_be_imported {
+        check_found(existing, id, &[])?;
     }
 
     admin::REASON.check(retraction.reason.as_deref().unwrap_or_default())?;
     message::check_size(&announcement(iq.room, existing, retraction), iq.context)
+}
+
+/// Refuses an id that the room has not issued, unless the lookup has `found` its message.
+pub(super) fn check_found(existing: &RoomState, id: &str, found: &[Revision]) -> Result<(), Refusal> {
+    // Stanza ids from before feature level 4 cannot be verified. A room without a `created` time is older than that level, so it
+    // accepts any id in an old format.
+    let may_be_old = existing.created.is_none() && stanza_id::is_unsealed(id);
+    if found.is_empty() && shown(existing, id).is_none() && !existing.has_sealed(id) && !may_be_old {
+        return Err(Refusal::item_not_found("this room has no message with this id; use the stanza-id that the room assigned"));
+    }
+    Ok(())
 }
 
 /// Adds the moderator and the reason to two elements: `new` in the current format of XEP-0425, and `old` in the earlier one.
@@ -379,11 +406,11 @@ pub(crate) fn apply(room: &mut Room, retraction: &Retraction, entry: &Entry) -> 
 ///
 /// The extra notices have no stanza id, because a log entry archives only one message.
 fn further_announcements(room: &Room, existing: &RoomState, retraction: &Retraction) -> Vec<Effect> {
-    let ids = || retraction.revisions.iter().map(|revision| &revision.stanza_id);
-    let ends: BTreeSet<_> = ids().min().into_iter().chain(ids().max()).filter(|id| **id != retraction.id).collect();
+    let ids = || retraction.revisions.iter().map(|revision| (revision.position(), &revision.stanza_id));
+    let ends: BTreeSet<_> = ids().min().into_iter().chain(ids().max()).filter(|(_, id)| **id != retraction.id).collect();
     let announce =
         |id: &CompactString| unarchived_announcement(room, existing, &Retraction { id: id.clone(), ..retraction.clone() });
-    ends.into_iter().map(announce).collect()
+    ends.into_iter().map(|(_, id)| announce(id)).collect()
 }
 
 fn unarchived_announcement(room: &Room, existing: &RoomState, retraction: &Retraction) -> Effect {
@@ -415,11 +442,17 @@ pub(crate) fn tombstones(room: &Room, entry: &Entry) -> Vec<Tombstone> {
         _ => return Vec::new(),
     };
     let content = Fragment::of(&content);
-    let tombstone = |Retracted { stanza_id, nick, occupant_id, id, .. }| {
-        let (room, of, content) = (room.jid().clone(), place_of(&stanza_id)?, content.clone());
+    let tombstone = |Retracted { stanza_id, nick, occupant_id, id, imported_at, .. }| {
+        let (archive, of) = match imported_at {
+            None => (existing.archive?, place_of(&stanza_id)?),
+            Some(position @ ..LIVE) => (older_part(existing.archive?), position),
+            Some(position) => (existing.archive?, position - LIVE),
+        };
+
+        let (room, content) = (room.jid().clone(), content.clone());
         let message =
             GroupchatMessage { room, nick, occupant_id, id, stanza_id, lang: None, content, time: entry.time, dated: false };
-        Some(Tombstone { archive: existing.archive?, index: entry.index, of, message: Arc::new(message) })
+        Some(Tombstone { archive, index: entry.index, of, message: Arc::new(message) })
     };
     let unlisted = revisions.is_empty().then(|| as_remembered(existing, id));
     revisions.iter().cloned().chain(unlisted).filter_map(tombstone).collect()

@@ -8,10 +8,12 @@ use conclave_xmpp::{BareJid, Condition, Feature, PresenceKind, Stanza, Timestamp
 use crate::ClockGaps;
 use crate::change::Destruction;
 use crate::features::join;
+use crate::moving::ImportMark;
 use crate::percent;
 use crate::refusal::{By, Refusal};
 use crate::request::{Context, RoomRequest};
 use crate::room::{Room, RoomState};
+use crate::trimming::PartEnds;
 
 /// The lifetime of a room tombstone: 31 days, as on other servers. Users who visit once a month thus learn that the room is gone.
 const LASTS_MS: u64 = 31 * 24 * 3_600_000;
@@ -52,14 +54,17 @@ pub struct KeptArchive {
     pub archive: u64,
     /// The key from which the archive's occupant ids and stanza ids were derived.
     pub occupant_key: [u8; 32],
-    /// The log index up to which the room's limits have erased the archive, or 0. Since feature level 22.
-    pub trimmed: u64,
+    /// What the room's limits have erased. Since feature level 22.
+    pub trimmed: PartEnds,
+    /// The time at which the archive's older part ends, if it has one. Since feature level 22.
+    pub merged_until: Option<Timestamp>,
 }
 
 impl RoomState {
     pub(crate) fn inherit(&mut self, kept: KeptArchive) {
         self.archive = Some(kept.archive);
         self.note_trimmed(kept.trimmed);
+        self.merged = kept.merged_until.map(|time| ImportMark { time, ..ImportMark::default() });
     }
 }
 
@@ -72,7 +77,12 @@ pub(crate) fn until(existing: &RoomState, context: &Context) -> Option<Timestamp
 pub(crate) fn of(existing: &RoomState, destruction: &Destruction) -> Option<Arc<RoomTombstone>> {
     let Destruction { alternate, reason, tombstone_until, .. } = destruction.clone();
     let archive = existing.archive.filter(|_| existing.config.keeps_archive);
-    let kept = archive.map(|archive| KeptArchive { archive, occupant_key: existing.occupant_key, trimmed: existing.trimmed() });
+    let kept = archive.map(|archive| KeptArchive {
+        archive,
+        occupant_key: existing.occupant_key,
+        trimmed: existing.trimmed(),
+        merged_until: existing.merged.as_ref().map(|mark| mark.time),
+    });
     Some(Arc::new(RoomTombstone { until: tombstone_until?, alternate, reason, kept, creator: None }))
 }
 

@@ -19,12 +19,16 @@ pub(super) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     // Each archived notice of a purge would push an innocent message out of the room's limit.
     let is_limited = existing.archive.is_some() && existing.config.archive_messages > 0;
     let feed_only = is_limited && payload.attribute("purge").is_some() && context.service.has(Feature::FeedOnlyMessages);
+
+    // The file has the notice already.
+    let feed_only = feed_only || payload.attribute("import").is_some();
     let asked = Retraction { id: id.into(), by: None, reason, revisions: Vec::new(), feed_only };
     retraction::check(iq, &asked)?;
 
     let lookup = retraction::lookup(room, existing, id);
     let Some(found) = retraction::revisions(existing, &lookup, request) else { return Ok(Outcome::LookUp(Box::new(lookup))) };
     retraction::check_looked_up(existing, &lookup, &found, request)?;
+    retraction::check_found(existing, id, &found)?;
 
     if found.first().is_some_and(is_notice) {
         return Ok(iq.result(None));

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use conclave_xmpp::Timestamp;
 
-use crate::archive::{Archived, MessageSource, Retention, place_of};
+use crate::archive::{Archived, Joined, MessageSource, Retention, older_part, place_of};
 use crate::change::{Change, Entry};
 use crate::clock::ClockTime;
 use crate::clock_gaps::ClockGaps;
@@ -25,10 +25,21 @@ const WAITING_MAX: u64 = 100;
 /// A room that has stopped archiving counts the messages of its archive and of its history apart.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Oldest {
-    /// In the archive. Their copies in the history are included.
+    /// In the live part of the archive. Their copies in the history are included.
     pub archive: u64,
+    /// In the older part of the archive.
+    pub older: u64,
     /// In the history alone.
     pub history: u64,
+}
+
+/// The oldest messages of each part of an archive, as in [`Oldest`].
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Debug, Default)]
+pub struct PartEnds {
+    /// In the live part.
+    pub live: u64,
+    /// In the older part.
+    pub older: u64,
 }
 
 /// Messages that wait for their erasure.
@@ -73,12 +84,24 @@ pub struct Wait<F> {
 }
 
 impl Oldest {
+    fn in_archive(self) -> PartEnds {
+        PartEnds { live: self.archive, older: self.older }
+    }
+
     fn common(self, other: Oldest) -> Oldest {
-        Oldest { archive: self.archive.min(other.archive), history: self.history.min(other.history) }
+        Oldest {
+            archive: self.archive.min(other.archive),
+            older: self.older.min(other.older),
+            history: self.history.min(other.history),
+        }
     }
 
     fn union(self, other: Oldest) -> Oldest {
-        Oldest { archive: self.archive.max(other.archive), history: self.history.max(other.history) }
+        Oldest {
+            archive: self.archive.max(other.archive),
+            older: self.older.max(other.older),
+            history: self.history.max(other.history),
+        }
     }
 }
 
@@ -109,17 +132,19 @@ impl Trimming {
 }
 
 impl HiddenQuery {
-    /// The log index of the last hidden message in [both archives](crate::archive::both_archives), or 0. `None` while a part of
-    /// them is missing.
+    /// The hidden messages in [both archives](crate::archive::both_archives). `None` while some of their records are missing.
     ///
     /// # Errors
     /// Fails if a source cannot be read.
-    pub fn answer<S: MessageSource>(&self, [shown, feed_only]: &[S; 2]) -> Result<Option<u64>, S::Damage> {
-        let extent = shown.extent(self.retention)?;
+    pub fn answer<S: MessageSource>(&self, [shown, feed_only]: &[S; 2]) -> Result<Option<PartEnds>, S::Damage> {
+        let older = shown.older();
+        let joined = Joined::of(shown, older.as_ref(), self.retention)?;
+
         // Feed-only messages do not count against the limit of messages. They end with their neighbours, or by their age.
         let aside = feed_only.extent(Retention { messages_max: None, ..self.retention })?;
 
-        Ok(extent.count.and(Some(extent.after.max(aside.after).unwrap_or(0))))
+        let live = joined.last_hidden_live().max(aside.after).unwrap_or(0);
+        Ok(joined.count().and(Some(PartEnds { live, older: joined.last_hidden_older().unwrap_or(0) })))
     }
 }
 
@@ -143,7 +168,7 @@ impl Room {
 
     /// The change that follows from the [answer](HiddenQuery::answer) `in_archive`. `None` if nothing changes, or if the answer
     /// is about other limits or another archive.
-    pub fn trim(&self, query: &HiddenQuery, in_archive: u64, wait: &Wait<impl Fn(ClockTime) -> bool>) -> Option<Change> {
+    pub fn trim(&self, query: &HiddenQuery, in_archive: PartEnds, wait: &Wait<impl Fn(ClockTime) -> bool>) -> Option<Change> {
         let existing = self.existing.as_deref()?;
         let is_other_archive = query.archive.is_some() && query.archive != existing.archive;
         if is_other_archive || existing.config.limits() != query.config.limits() {
@@ -151,7 +176,8 @@ impl Room {
         }
 
         let present = existing.trimming.clone().unwrap_or_default();
-        let mut next = present.after(Oldest { archive: in_archive, history: query.in_history }, wait);
+        let mut next =
+            present.after(Oldest { archive: in_archive.live, older: in_archive.older, history: query.in_history }, wait);
         if !next.waiting.is_empty() {
             next.messages_max = existing.config.archive_messages;
         }
@@ -163,13 +189,13 @@ impl Room {
         Some(self.existing.as_deref()?.trimming.as_ref()?.waiting.first()?.since)
     }
 
-    /// The log index up to which the archive is erased; 0 if none of it is.
-    pub fn trimmed(&self) -> u64 {
-        self.existing.as_deref().map_or(0, RoomState::trimmed)
+    /// How far the archive is erased.
+    pub fn trimmed(&self) -> PartEnds {
+        self.existing.as_deref().map(RoomState::trimmed).unwrap_or_default()
     }
 
     /// Call this when another room has erased the archive that this one shares.
-    pub fn follow_trim(&mut self, trimmed: u64) {
+    pub fn follow_trim(&mut self, trimmed: PartEnds) {
         if let Some(existing) = self.existing.as_deref_mut() {
             existing.note_trimmed(trimmed);
         }
@@ -177,13 +203,15 @@ impl Room {
 }
 
 impl RoomState {
-    pub(crate) fn trimmed(&self) -> u64 {
-        self.trimming.as_ref().map_or(0, |trimming| trimming.erased.archive)
+    pub(crate) fn trimmed(&self) -> PartEnds {
+        self.trimming.as_ref().map(|trimming| trimming.erased.in_archive()).unwrap_or_default()
     }
 
-    pub(crate) fn note_trimmed(&mut self, trimmed: u64) {
-        if trimmed > self.trimmed() {
-            Arc::make_mut(self.trimming.get_or_insert_default()).erased.archive = trimmed;
+    pub(crate) fn note_trimmed(&mut self, trimmed: PartEnds) {
+        let known = self.trimmed();
+        if trimmed.live > known.live || trimmed.older > known.older {
+            let erased = &mut Arc::make_mut(self.trimming.get_or_insert_default()).erased;
+            *erased = erased.union(Oldest { archive: trimmed.live, older: trimmed.older, history: 0 });
         }
     }
 }
@@ -203,7 +231,7 @@ pub(crate) fn history_shown(existing: &RoomState) -> Option<u64> {
 pub(crate) fn apply(room: &mut Room, trimming: &Arc<Trimming>) -> Vec<Effect> {
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
     let former = existing.trimming.replace(trimming.clone()).unwrap_or_default();
-    existing.note_trimmed(former.erased.archive);
+    existing.note_trimmed(former.erased.in_archive());
 
     if trimming.erased != former.erased {
         let last = trimming.erased.archive.max(trimming.erased.history);
@@ -212,12 +240,15 @@ pub(crate) fn apply(room: &mut Room, trimming: &Arc<Trimming>) -> Vec<Effect> {
     Vec::new()
 }
 
-/// The wipe that an entry puts into the archive. `room` is the room before the entry.
-pub(crate) fn wipe(room: &Room, entry: &Entry) -> Option<Archived> {
-    let Change::Trim(trimming) = &entry.change else { return None };
-    let archive = room.archive()?;
+/// The wipes that an entry puts into the archive. `room` is the room before the entry.
+pub(crate) fn wipes(room: &Room, entry: &Entry) -> Vec<Archived> {
+    let (Change::Trim(trimming), Some(id)) = (&entry.change, room.archive()) else { return Vec::new() };
+    let (before, after) = (room.trimmed(), trimming.erased.in_archive());
 
-    // The id of an archive is the log index of its first message.
-    let messages = archive.max(room.trimmed() + 1)..=trimming.erased.archive;
-    (!messages.is_empty()).then_some(Archived::Trimmed { archive, index: entry.index, time: entry.time, messages })
+    let wipe = |archive, before: u64, after| {
+        // The id of an archive is the log index of its first message.
+        let messages = id.max(before + 1)..=after;
+        (!messages.is_empty()).then_some(Archived::Trimmed { archive, index: entry.index, time: entry.time, messages })
+    };
+    wipe(id, before.live, after.live).into_iter().chain(wipe(older_part(id), before.older, after.older)).collect()
 }

@@ -23,6 +23,8 @@ pub struct ImportedMessage {
     pub message: Arc<GroupchatMessage>,
     /// Its sender, if the other server has named one.
     pub sender: Option<Sender>,
+    /// Whether it goes into the older part of the archive. Since feature level 22.
+    pub is_older: bool,
 }
 
 impl ImportedMessage {
@@ -37,7 +39,7 @@ impl ImportedMessage {
         let stanza =
             forwarded.and_then(|forwarded| forwarded.children().find(|child| child.name() != "delay")).unwrap_or(&deleted);
         let sender = stanza.child("x", ns::MUC_USER).and_then(|x| sender(x, shows_jids));
-        Ok(ImportedMessage { message: Arc::new(read(room, stanza, id, time)?), sender })
+        Ok(ImportedMessage { message: Arc::new(read(room, stanza, id, time)?), sender, is_older: false })
     }
 
     /// What [`ImportedMessage::of_result`] leaves out of a result's sender.

@@ -41,7 +41,12 @@ fn batch(after: &str, messages: &[(&str, u32)]) -> ServiceRequest {
         );
         stanza_text::element(xml.as_bytes()).unwrap()
     };
-    ServiceRequest::Import { after: after.to_owned(), shows_jids: false, results: messages.iter().map(result).collect() }
+    ServiceRequest::Import {
+        after: after.to_owned(),
+        shows_jids: false,
+        is_older: false,
+        results: messages.iter().map(result).collect(),
+    }
 }
 
 #[test]

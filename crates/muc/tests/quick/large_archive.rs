@@ -115,7 +115,7 @@ fn a_query_reads_few_messages_if_they_are_long() {
             history: Vec::new(),
             is_non_anonymous: false,
             retention: Retention::default(),
-            trimmed: 0,
+            trimmed: Default::default(),
             unread_since: None,
             asked: ArchiveRequest::Messages(Box::new(Selection { with: Jid::parse(with).ok(), max, ..Selection::default() })),
         };

@@ -29,6 +29,7 @@ mod membership_dates;
 mod mentioning;
 mod moderating;
 mod nicknames;
+mod older_part;
 mod owning;
 mod posting;
 mod privileges;

@@ -123,7 +123,7 @@ fn an_import_keeps_the_dates_of_an_export() {
     let plan = ImportPlan::of(&head, LaterDecisions::NONE, &context).unwrap();
 
     new.serve(&plan.creation());
-    new.serve(&ServiceRequest::Import { after: String::new(), shows_jids: false, results });
+    new.serve(&ServiceRequest::Import { after: String::new(), shows_jids: false, is_older: false, results });
     for request in plan.requests(&new.room.head().unwrap()) {
         assert!(new.serve(&request).contains("type='result'"), "{request:?}");
     }

@@ -45,6 +45,7 @@ use conclave_cluster::home::{ArchiveJob, FindingHidden, ReadResult};
 use conclave_muc::archive::{
     Archived, LookedUp, Lookup, MessageSource, Query, Retention, answer, both_archives, feed_only_archive, look_up,
 };
+use conclave_muc::trimming::PartEnds;
 use conclave_raft::fatal::{Cause, explained};
 use conclave_raft::{Pair, SyncTimer};
 use conclave_xmpp::{Condition, Encoded, ErrorKind, StanzaError, Timestamp};
@@ -248,17 +249,22 @@ impl Archives {
     /// Finds a message and its corrections, for a retraction.
     pub async fn look_up(&self, shard: u16, lookup: Lookup) -> LookedUp {
         let read = move |reader: ArchiveReader| {
-            let source = |archive| Source { reader: reader.clone(), owner: Room { jid: &lookup.room, trimmed: 0 }, archive };
+            let source = |archive| Source {
+                reader: reader.clone(),
+                owner: Room { jid: &lookup.room, trimmed: PartEnds::default() },
+                archive,
+            };
             look_up(&lookup, &both_archives(lookup.archive).map(source))
         };
         self.read(shard, &self.looking_up, read).await.unwrap_or(LookedUp::Failed)
     }
 
-    /// The log index of the last message that a room's limits hide, or 0. `None` if the archive cannot tell now.
-    pub async fn find_hidden(&self, shard: u16, FindingHidden { room, query, .. }: FindingHidden) -> Option<u64> {
+    /// The messages that a room's limits hide. `None` if the archive cannot tell now.
+    pub async fn find_hidden(&self, shard: u16, FindingHidden { room, query, .. }: FindingHidden) -> Option<PartEnds> {
         let archives = both_archives(query.archive?);
         let read = move |reader: ArchiveReader| {
-            let source = |archive| Source { reader: reader.clone(), owner: Room { jid: &room, trimmed: 0 }, archive };
+            let source =
+                |archive| Source { reader: reader.clone(), owner: Room { jid: &room, trimmed: PartEnds::default() }, archive };
             query.answer(&archives.map(source))
         };
         self.read(shard, &self.reading, read).await.ok().flatten()
@@ -343,12 +349,12 @@ pub(super) fn answer_from(reader: ArchiveReader, query: &Query) -> Result<Vec<En
     answer(query, &Source { archive: query.archive, ..feed_only })
 }
 
-/// The page of an account's export after a log index, without any retention.
+/// The page of an account's export after a cursor, without any retention.
 pub(super) fn export_from(
     reader: ArchiveReader,
     account: &conclave_xmpp::BareJid,
     archive: u64,
-    after: u64,
+    after: i64,
 ) -> Result<ExportPage, Unreadable> {
     ExportPage::archive(&Source { reader, owner: Account(account), archive }, after, Default::default())
 }

@@ -82,6 +82,9 @@ pub enum BackupCommand {
         /// A room, as garden or garden@conference.example.org. An account, as romeo@example.org
         #[arg(required = true, value_name = "ADDRESS")]
         addresses: Vec<String>,
+        /// Take each room from the backup's trash, also if another room has its address
+        #[arg(long)]
+        from_trash: bool,
     },
     /// Create a backup from the data directories of stopped nodes, after a majority of the nodes is permanently lost
     Salvage {
@@ -137,7 +140,7 @@ pub struct FileOptions {
 pub fn run(asked: &Backup, out: &mut impl Write) -> Result<(), CliError> {
     match &asked.command {
         BackupCommand::Create(asked) => create::create(asked, out),
-        BackupCommand::Extract { file, folder, addresses } => extract::run(file, folder, addresses, out),
+        BackupCommand::Extract { file, folder, addresses, from_trash } => extract::run(file, folder, addresses, *from_trash, out),
         BackupCommand::Check { file, accept_loss } => check::check(file, *accept_loss, out),
         BackupCommand::Prune { retention, .. } if !retention.is_set() => Err(refused("give --keep or --keep-days".to_owned())),
         BackupCommand::Prune { file, retention, accept_loss } => {

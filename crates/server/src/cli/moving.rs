@@ -4,6 +4,7 @@ pub mod account_file;
 mod account_import;
 mod account_survey;
 pub mod account_table;
+mod archive_import;
 pub mod export;
 mod fetch;
 pub(super) mod folder;
@@ -17,7 +18,6 @@ pub(super) mod progress;
 pub(super) mod report;
 pub mod room_file;
 mod room_import;
-mod room_merge;
 mod sources;
 pub mod user_import;
 
@@ -97,7 +97,7 @@ fn ask_with<R: SocketRequest>(
 }
 
 fn terms(node: &WhichNode) -> Result<ImportTerms, CliError> {
-    obtain(node, &GetImportTerms {})
+    Ok(ImportTerms { asked_at: conclave_node::ticks::wall_clock(), ..obtain(node, &GetImportTerms {})? })
 }
 
 /// Runs `work` for each job on [`WORKERS`] threads. After an error, no further job begins.

@@ -38,6 +38,7 @@ mod many_rooms;
 mod monitoring;
 mod moving_accounts;
 mod moving_groups;
+mod moving_history;
 mod moving_marks;
 mod moving_messages;
 mod moving_rooms;

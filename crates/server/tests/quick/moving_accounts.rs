@@ -75,6 +75,8 @@ fn accounts_keep_their_passwords_and_data_through_two_moves() {
     let dry = run(&site, "import --accept-loss --dry-run", folder);
     expect![[r#"
         dry run: nothing was changed
+        warning: no file has a personal archive, so direct messages stay behind. ejabberd exports none, and no PEP nodes or shared rosters. prosody-migrator leaves out blocklists too; see `conclave import prosody-module`
+          PATH/accounts
         warning: the account is suspended
           cy@localhost
         left out: privacy rules other than blocks
@@ -83,8 +85,6 @@ fn accounts_keep_their_passwords_and_data_through_two_moves() {
           ann@localhost
         left out: the value of pubsub#access_model in the PEP node diary
           ann@localhost
-        loss: no file has a personal archive, so direct messages stay behind. ejabberd exports none, and no PEP nodes or shared rosters. prosody-migrator leaves out blocklists too; see `conclave import prosody-module`
-          PATH/accounts
         loss: offline messages, because a message has no sender
           bob@localhost, line 46
         loss: the bookmark of @: the address is invalid
@@ -136,13 +136,13 @@ fn only_unused_imported_accounts_follow_their_files() {
         site.user(words).success();
     }
     expect![[r#"
+        warning: no file has a personal archive, so direct messages stay behind. ejabberd exports none, and no PEP nodes or shared rosters. prosody-migrator leaves out blocklists too; see `conclave import prosody-module`
+          PATH/accounts
         warning: the account is suspended
           idle@localhost
-        loss: no file has a personal archive, so direct messages stay behind. ejabberd exports none, and no PEP nodes or shared rosters. prosody-migrator leaves out blocklists too; see `conclave import prosody-module`
-          PATH/accounts
-        refused: the account exists, differs from its file, and is in use here; --replace-accounts overwrites it
+        refused: the account exists, differs from its file, and is in use here; --replace-accounts overwrites it, and --merge=NAME adds only its messages
           busy@localhost (PATH/accounts/site.xml)
-        refused: the account exists, differs from its file, and was created or has a new login here; --replace-accounts overwrites it
+        refused: the account exists, differs from its file, and was created or has a new login here; --replace-accounts overwrites it, and --merge=NAME adds only its messages
           ldap@localhost (PATH/accounts/site.xml)
           local@localhost (PATH/accounts/site.xml)
           reset@localhost (PATH/accounts/site.xml)
@@ -254,13 +254,13 @@ fn a_directory_stays_in_charge_of_the_accounts_that_move_to_it() {
     assert!(run(&site, "import --accept-loss --source password", dir.path()).ends_with("accounts: 4 new\n"));
     let _used = site.session("used", "cached");
     expect![[r#"
+        warning: no file has a personal archive, so direct messages stay behind. ejabberd exports none, and no PEP nodes or shared rosters. prosody-migrator leaves out blocklists too; see `conclave import prosody-module`
+          PATH/accounts
         warning: the directory lacks the name, so the account is suspended. If its person returns, run `conclave user source NAME ldap --subject ID` and `conclave user unsuspend`
           gone@localhost
-        loss: no file has a personal archive, so direct messages stay behind. ejabberd exports none, and no PEP nodes or shared rosters. prosody-migrator leaves out blocklists too; see `conclave import prosody-module`
-          PATH/accounts
         refused: `admins` or `reports_to` names the account; set its source with `conclave user source`, then import with --replace-accounts=NAME
           root@localhost (PATH/accounts/site.xml)
-        refused: the account exists, differs from its file, and is in use here; --replace-accounts overwrites it, and `conclave user source` changes only how it logs in
+        refused: the account exists, differs from its file, and is in use here; --replace-accounts overwrites it, `conclave user source` changes only how it logs in, and --merge=NAME adds only its messages
           used@localhost (PATH/accounts/site.xml)
         accounts: 2 changed, 2 refused
         conclave: not everything was accepted; see the lines that begin with "refused"
@@ -297,11 +297,9 @@ fn lost_data_stops_an_import_but_an_option_without_an_equivalent_does_not() {
     };
 
     let contact = "<query xmlns='jabber:iq:roster'><item jid='@'/></query>";
-    for content in [String::new(), format!("{contact}{NO_MESSAGES}")] {
-        let said = import(&content);
-        assert!(said.starts_with("loss: ") && said.contains("nothing was imported"), "{said}");
-        assert!(!site.user("list").success().contains("ann"));
-    }
+    let said = import(&format!("{contact}{NO_MESSAGES}"));
+    assert!(said.starts_with("loss: ") && said.contains("nothing was imported"), "{said}");
+    assert!(!site.user("list").success().contains("ann"));
 
     let said = import(&format!("<motto xmlns='urn:example'/>{NO_MESSAGES}"));
     assert!(said.starts_with("left out: the element <motto") && said.ends_with("accounts: 1 new\n"), "{said}");

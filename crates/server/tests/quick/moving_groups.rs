@@ -83,7 +83,7 @@ fn what_a_group_cannot_be_here_stops_the_import_before_it_writes() {
           HELP
         loss: the contacts from a group, because the name of a group must not be ".."
           ..
-        refused: the account exists, differs from its file, and was created or has a new login here; --replace-accounts overwrites it
+        refused: the account exists, differs from its file, and was created or has a new login here; --replace-accounts overwrites it, and --merge=NAME adds only its messages
           local@localhost (PATH/accounts/site.xml)
         accounts: 1 refused
         groups: 2 skipped

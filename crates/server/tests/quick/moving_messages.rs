@@ -12,17 +12,17 @@ use crate::common::outside::Site;
 use crate::common::{CONCLAVE, RawClient, between};
 use crate::moving_accounts::{host, put, run};
 
-const IN_2020: u64 = 1_577_836_800_000;
+pub const IN_2020: u64 = 1_577_836_800_000;
 
-fn start_site(dir: &Path) -> Site {
+pub fn start_site(dir: &Path) -> Site {
     Site::start(dir, "password_iterations = 4096")
 }
 
-fn message(attributes: &str, content: &str) -> String {
+pub fn message(attributes: &str, content: &str) -> String {
     format!("<message xmlns='jabber:client' {attributes}>{content}</message>")
 }
 
-fn from_tybalt(content: &str) -> String {
+pub fn from_tybalt(content: &str) -> String {
     message("from='tybalt@example.net/street' to='ann@localhost' type='chat'", content)
 }
 
@@ -30,7 +30,7 @@ fn delay(time: u64) -> String {
     format!("<delay xmlns='{}' stamp='{}'/>", ns::DELAY, Timestamp(time))
 }
 
-fn result(id: &str, time: u64, message: &str) -> String {
+pub fn result(id: &str, time: u64, message: &str) -> String {
     format!(
         "\n<result xmlns='{}' id='{id}'><forwarded xmlns='{}'>{}{message}</forwarded></result>",
         ns::MAM,
@@ -40,32 +40,32 @@ fn result(id: &str, time: u64, message: &str) -> String {
 }
 
 /// Ten messages share each second.
-fn results(numbers: Range<u64>) -> String {
+pub fn results(numbers: Range<u64>) -> String {
     let numbered =
         |number| result(&format!("old-{number}"), IN_2020 + number / 10 * 1000, &from_tybalt(&format!("<body>{number}</body>")));
     numbers.map(numbered).collect()
 }
 
-fn letter(text: &str) -> String {
+pub fn letter(text: &str) -> String {
     format!("\n{}", from_tybalt(&format!("<body>{text}</body>{}", delay(IN_2020))))
 }
 
-fn put_ann(folder: &Path, archive: &str, offline: &str) {
+pub fn put_ann(folder: &Path, archive: &str, offline: &str) {
     let archive = format!("<archive xmlns='urn:xmpp:pie:0#mam'>{archive}</archive>");
     let offline = if offline.is_empty() { String::new() } else { format!("<offline-messages>{offline}</offline-messages>") };
     put(folder, "ann.xml", host(&format!("<user name='ann' password='secret'>{offline}{archive}</user>")));
 }
 
-fn bodies(text: &str) -> Vec<String> {
+pub fn bodies(text: &str) -> Vec<String> {
     text.split("<body").skip(1).map(|rest| between(rest, ">", "<")).collect()
 }
 
-fn page(client: &mut RawClient, limits: &str) -> String {
+pub fn page(client: &mut RawClient, limits: &str) -> String {
     request(client, "set", &format!("<query xmlns='{}'><set xmlns='{}'>{limits}</set></query>", ns::MAM, ns::RSM))
 }
 
 /// Becomes available, and returns what arrives before the client's own message, which cannot overtake an offline one.
-fn offline_messages(client: &mut RawClient) -> String {
+pub fn offline_messages(client: &mut RawClient) -> String {
     let marker = format!(
         "<message to='ann@localhost' type='chat'><subject>marker</subject><no-permanent-store xmlns='{}'/></message>",
         ns::HINTS
@@ -97,7 +97,7 @@ fn an_archive_keeps_its_ids_and_times_and_a_second_run_adds_what_is_new() {
     assert_eq!(bodies(&page(&mut ann, "<after>old-298</after>")), ["299", "live"]);
     assert_eq!(import("import", 0..300), "accounts: 1 unchanged\ndirect messages: 300 unchanged\n");
     expect![[r#"
-        loss: archived messages, because the account has sent or received a later one here
+        loss: archived messages, because the account has sent or received a later one here; --merge adds them
           ann@localhost: 2
         accounts: 1 unchanged
         direct messages: 300 unchanged, 2 skipped
@@ -168,7 +168,7 @@ fn a_bad_message_is_named_and_costs_no_other() {
     let offline = format!("{}\n{}\n{receipts}{}", letter("oldest"), bad.join("\n"), letter("newest"));
     put_ann(dir.path(), &archive.concat(), &offline);
     expect![[r#"
-        loss: messages older than 90 days, which no later run adds. To keep them, raise `archive_days` before the first import; 0 keeps all
+        loss: messages older than 90 days. To keep them, raise `archive_days`; 0 keeps all
           ann@localhost: 1
         loss: offline messages above the limits of offline storage: first those without a text, then the oldest of the sender with the most
           ann@localhost: 102

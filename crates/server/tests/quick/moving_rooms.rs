@@ -50,6 +50,8 @@ fn a_room_arrives_in_two_runs_and_clients_page_by_the_old_ids() {
     expect![[r#"
         exit status: 0
         dry run: nothing was changed
+        warning: messages do not name the account of their sender, so no purge finds them; moderators can retract each
+          harbour@conference.localhost: 2
         left out: characters of the nick "Ju\u{e000}liet", which becomes "Juliet"
           harbour@conference.localhost
         left out: the option allow_subscription has no equivalent
@@ -58,12 +60,16 @@ fn a_room_arrives_in_two_runs_and_clients_page_by_the_old_ids() {
         messages: 3 new
 
         exit status: 0
+        warning: messages do not name the account of their sender, so no purge finds them; moderators can retract each
+          harbour@conference.localhost: 1
         left out: the option allow_subscription has no equivalent
           harbour@conference.localhost
         rooms: 1 new
         messages: 2 new
 
         exit status: 0
+        warning: messages do not name the account of their sender, so no purge finds them; moderators can retract each
+          harbour@conference.localhost: 2
         left out: characters of the nick "Ju\u{e000}liet", which becomes "Juliet"
           harbour@conference.localhost
         left out: the option allow_subscription has no equivalent
@@ -151,8 +157,10 @@ fn each_bad_file_is_named_and_costs_no_other() {
     ];
     expect![[r#"
         exit status: 1
-        warning: a run adds messages only at the end of an archive; correct the refused ones before the first import
+        warning: a later run cannot put a message between others; correct the refused ones before the first import
           faulty@conference.localhost
+        warning: messages do not name the account of their sender, so no purge finds them; moderators can retract each
+          twice@conference.localhost: 2
         left out: characters of the nick "Ju\u{e000}liet", which becomes "Juliet"
           cut@conference.localhost
           twice@conference.localhost

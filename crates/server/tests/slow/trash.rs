@@ -180,74 +180,24 @@ fn a_merge_gives_a_used_room_its_past_once() {
     let mut owner = make_room(&node);
     ["night", "rain"].iter().for_each(|text| owner.say("annals", text));
 
-    // The backup has the room only in its trash.
     admin.run("room destroy annals").success();
-    admin.run(&format!("backup create {}", backup.display())).success();
     admin.run("room create annals roomname=Second --owner user@localhost").success();
     owner.enter("annals", "Ada");
     ["door", "key"].iter().for_each(|text| owner.say("annals", text));
     owner.retract("annals", &log_in_again(&node).archive("annals")[1].0);
 
+    admin.run(&format!("backup create {}", backup.display())).success();
     let paths = [backup.to_str().unwrap(), folder.to_str().unwrap()];
-    CONCLAVE.command(&["backup", "extract", paths[0], paths[1], "annals"]).execute().success();
+    CONCLAVE.command(&["backup", "extract", paths[0], paths[1], "annals", "--from-trash"]).execute().success();
     admin.fails(&format!("import {}", paths[1]), "use `--merge`");
 
     admin.succeeds(&format!("import {} --merge --dry-run", paths[1]), "messages: 2 new");
-    admin.succeeds(&format!("import {} --merge", paths[1]), "can read the older messages too");
+    admin.succeeds(&format!("import {} --merge", paths[1]), "can read the added messages too");
     admin.succeeds(&format!("import {} --merge", paths[1]), "rooms: 1 unchanged");
 
     let said = texts(&mut log_in_again(&node));
     assert_eq!(said.trim_end(), "night rain door");
-    let options = admin.succeeds("room set annals", "roomname=Second");
-    assert!(options.contains("passwordprotectedroom=0") && !folder.join("merging").exists(), "{options}");
-}
-
-#[test]
-fn a_merge_waits_for_all_nodes_and_keeps_the_changes_since_its_start() {
-    let mut cluster = CONCLAVE.cluster(2, "shards = 1");
-    let admin = cluster.admin(1);
-    let folder = cluster.root().join("rescued");
-    let merge = format!("import {} --merge", folder.display());
-
-    make_room(cluster.node(1)).say("annals", "night");
-    admin.run(&format!("export {}", folder.display())).success();
-    admin.run("room destroy annals").success();
-    admin.run("room create annals --owner user@localhost").success();
-    admin.run("room say annals rain").success();
-
-    // Only all nodes together know what `archive_days` hides.
-    cluster.crash([2]);
-    admin.fails(&merge, "no answer from node 2");
-    assert_eq!(texts(&mut log_in(cluster.node(1))), "rain");
-    cluster.start([2]);
-
-    // Simulates an interrupted merge: it has saved the room's head, and has set a password.
-    admin.run(&format!("export {}", folder.join("merging/head").display())).success();
-    admin.run("room set annals passwordprotectedroom=1 roomsecret=merging-1f").success();
-
-    admin.run("room affiliate annals tybalt@example.net outcast").success();
-    admin.run("room set annals membersonly=1").success();
-    admin.run(&merge).success();
-
-    assert!(admin.succeeds("room set annals", "membersonly=1").contains("passwordprotectedroom=0"));
-    admin.succeeds("room affiliations annals", "tybalt@example.net: outcast");
-    assert_eq!(texts(&mut log_in(cluster.node(1))), "night rain");
-}
-
-#[test]
-fn a_repeated_merge_keeps_a_password_that_the_owner_has_set_meanwhile() {
-    let machine = tempfile::tempdir().unwrap();
-    let node = serve(machine.path());
-    let (admin, folder) = (node.admin(), machine.path().join("rescued"));
-
-    make_room(&node).say("annals", "night");
-    for saved in [folder.clone(), folder.join("merging/head")] {
-        admin.run(&format!("export {}", saved.display())).success();
-    }
-    admin.run("room set annals passwordprotectedroom=1 roomsecret=cauldron").success();
-
-    admin.run(&format!("import {} --merge", folder.display())).success();
-    admin.succeeds("room set annals", "passwordprotectedroom=1");
+    admin.succeeds("room set annals", "roomname=Second");
 }
 
 fn log_in_again(node: &Serving) -> RawClient {

@@ -9,7 +9,7 @@ use sha1::{Digest, Sha1};
 
 use super::scanned::SplitMessage;
 use super::unread::{ScanLimit, scan_back};
-use super::{ArchiveRecord, MessagePage, MessageSource, Wanted, scan};
+use super::{ArchiveRecord, Joined, MessagePage, MessageSource, Placed, Wanted, scan};
 
 /// An edit is found if it is among this many records after its message. They take some tens of milliseconds.
 const DISTANCE_MAX: usize = 10_000;
@@ -26,9 +26,9 @@ const RECORD_BYTES: usize = 64;
 /// The edits that follow the hits of one page. The hits must come in the order of the archive, or in the reverse.
 #[derive(Default)]
 pub(super) struct LaterEdits {
-    /// The messages that use an id, by that id and their log index.
+    /// The messages that use an id, by that id and their position.
     uses: BTreeMap<(SentId, u64), Use>,
-    /// The log indexes for which `uses` reaches far enough.
+    /// The positions for which `uses` reaches far enough.
     covered: Option<RangeInclusive<u64>>,
     read_bytes: usize,
     originals_bytes: usize,
@@ -46,7 +46,7 @@ enum Use {
 }
 
 impl LaterEdits {
-    pub fn has_any<S: MessageSource>(&mut self, hit: &S::Record, source: &S) -> Result<bool, S::Damage> {
+    pub fn has_any<S: MessageSource>(&mut self, hit: &Placed<S::Record>, source: &Joined<S>) -> Result<bool, S::Damage> {
         self.cover(hit.index(), source)?;
 
         let scanned = hit.scanned();
@@ -65,8 +65,8 @@ impl LaterEdits {
         Ok(ids.into_iter().any(|id| next_use(id).is_some_and(|(_, next)| *next == Use::Edit)))
     }
 
-    /// All ids that the sender gave to the last message with the id `named` before the log index `before`.
-    fn ids_of<S: MessageSource>(&mut self, named: SentId, before: u64, source: &S) -> Result<Vec<SentId>, S::Damage> {
+    /// All ids that the sender gave to the last message with the id `named` before the position `before`.
+    fn ids_of<S: MessageSource>(&mut self, named: SentId, before: u64, source: &Joined<S>) -> Result<Vec<SentId>, S::Damage> {
         let mut found = Vec::new();
         if self.originals_bytes >= ORIGINALS_BYTES_MAX {
             return Ok(found);
@@ -74,7 +74,7 @@ impl LaterEdits {
 
         let range = Wanted { before: Some(before), ..Wanted::default() };
         let limit = ScanLimit { records: DISTANCE_MAX, bytes: ORIGINALS_BYTES_MAX };
-        let visit = |record: &S::Record| {
+        let visit = |record: &Placed<S::Record>| {
             self.originals_bytes += RECORD_BYTES + record.bytes();
 
             let scanned = record.scanned();
@@ -92,7 +92,7 @@ impl LaterEdits {
         Ok(found)
     }
 
-    fn cover<S: MessageSource>(&mut self, index: u64, source: &S) -> Result<(), S::Damage> {
+    fn cover<S: MessageSource>(&mut self, index: u64, source: &Joined<S>) -> Result<(), S::Damage> {
         if self.covered.as_ref().is_some_and(|covered| covered.contains(&index)) {
             return Ok(());
         }
@@ -109,7 +109,7 @@ impl LaterEdits {
             let is_spent = read_bytes.get() >= BYTES_MAX;
             if is_spent { Ok(MessagePage { messages: Vec::new(), complete: true }) } else { source.page(wanted) }
         };
-        let note = |record: &S::Record| {
+        let note = |record: &Placed<S::Record>| {
             read_bytes.set(read_bytes.get() + RECORD_BYTES + record.bytes());
             indexes.push(record.index());
             self.note(record.index(), &SplitMessage::of(&record.scanned()));

@@ -3,8 +3,10 @@
 use compact_str::CompactString;
 
 use super::later_edits::LaterEdits;
-use super::source::{Retained, SCANNED_AT_ONCE};
-use super::{ArchiveQuery, ArchiveRecord, MessagePage, MessageSource, PagePosition, Selection, Wanted, result, ties};
+use super::source::SCANNED_AT_ONCE;
+use super::{
+    ArchiveQuery, ArchiveRecord, Joined, MessagePage, MessageSource, PagePosition, Placed, Selection, Wanted, result, ties,
+};
 use crate::element::escaped_len;
 use crate::{Element, Encoded, Stamp, ns};
 
@@ -53,12 +55,12 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
     pub fn read<S: MessageSource<Record = Q::Record>>(
         mut self,
         wanted: Wanted,
-        source: &Retained<S>,
+        source: &Joined<S>,
     ) -> Result<Found<'a, Q>, S::Damage> {
         let (query, selection) = (self.query, self.selection);
         let max = if query.filters(selection) { self.scanned_max() } else { selection.max };
-        let (complete, reached) = search(wanted, max, source, |page| self.add_matches(page, wanted.newest, source.all))?;
-        let count = source.extent.count.filter(|_| selection.takes_all());
+        let (complete, reached) = search(wanted, max, source, |page| self.add_matches(page, wanted.newest, source))?;
+        let count = source.count().filter(|_| selection.takes_all());
         Ok(Found { complete, reached, count, ..self })
     }
 
@@ -66,11 +68,11 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
     pub fn counted<S: MessageSource<Record = Q::Record>>(
         mut self,
         wanted: Wanted,
-        source: &Retained<S>,
+        source: &Joined<S>,
     ) -> Result<Found<'a, Q>, S::Damage> {
         let mut count = 0;
         let (is_all, _) = search(wanted, self.scanned_max(), source, |page| {
-            count += self.matches_among(page, wanted.newest, source.all)?.len() as u64;
+            count += self.matches_among(page, wanted.newest, source)?.len() as u64;
             Ok(true)
         })?;
         Ok(Found { complete: is_all && count == 0, count: is_all.then_some(count), ..self })
@@ -81,8 +83,12 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
     }
 
     /// Whether a message belongs to the result.
-    pub fn takes<S: MessageSource<Record = Q::Record>>(&mut self, kept: &Q::Record, source: &S) -> Result<bool, S::Damage> {
-        if !self.query.matches(self.selection, kept) || self.query.hides(kept.index(), &kept.scanned()) {
+    pub fn takes<S: MessageSource<Record = Q::Record>>(
+        &mut self,
+        kept: &Placed<Q::Record>,
+        source: &Joined<S>,
+    ) -> Result<bool, S::Damage> {
+        if !self.query.matches(self.selection, &kept.record) || self.query.hides(kept.record.index(), &kept.scanned()) {
             return Ok(false);
         }
         Ok(self.selection.words.is_empty() || !self.edits.has_any(kept, source)?)
@@ -91,9 +97,9 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
     /// The places of the matches, in the direction of the query.
     fn matches_among<S: MessageSource<Record = Q::Record>>(
         &mut self,
-        messages: &[Q::Record],
+        messages: &[Placed<Q::Record>],
         is_backwards: bool,
-        source: &S,
+        source: &Joined<S>,
     ) -> Result<Vec<usize>, S::Damage> {
         let mut places = Vec::new();
         for step in 0..messages.len() {
@@ -108,9 +114,9 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
     /// Adds the matches among consecutive messages. Returns false if not all of them fit.
     fn add_matches<S: MessageSource<Record = Q::Record>>(
         &mut self,
-        messages: &[Q::Record],
+        messages: &[Placed<Q::Record>],
         is_backwards: bool,
-        source: &S,
+        source: &Joined<S>,
     ) -> Result<bool, S::Damage> {
         let places = self.matches_among(messages, is_backwards, source)?;
         if places.is_empty() {
@@ -123,11 +129,11 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
 
     /// Adds a message, or returns false if the page is full. The first message may exceed the byte limit; otherwise no client
     /// could page past it.
-    pub fn add(&mut self, kept: &Q::Record, stamp: Stamp) -> bool {
+    pub fn add(&mut self, kept: &Placed<Q::Record>, stamp: Stamp) -> bool {
         if self.results.len() >= self.selection.max {
             return false;
         }
-        let stanza = result(self.query, self.selection, kept, stamp);
+        let stanza = result(self.query, self.selection, &kept.record, stamp);
         self.bytes += stanza.len_with(self.query.iq().head.from.as_ref().map_or(0, |asker| escaped_len(asker.as_str())));
         let fits = self.bytes <= PAGE_BYTES_MAX || self.results.is_empty();
         self.results.extend(fits.then(|| (kept.stanza_id().into(), stanza)));
@@ -166,8 +172,8 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
 fn search<S: MessageSource>(
     mut wanted: Wanted,
     max: usize,
-    source: &Retained<S>,
-    mut visit: impl FnMut(&[S::Record]) -> Result<bool, S::Damage>,
+    source: &Joined<S>,
+    mut visit: impl FnMut(&[Placed<S::Record>]) -> Result<bool, S::Damage>,
 ) -> Result<(bool, Option<CompactString>), S::Damage> {
     let (mut left, mut bytes) = (max, 0);
     loop {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 
 use super::ArchiveRecord;
+use super::joined::LIVE;
 use crate::Timestamp;
 use crate::stamp::TIES_MAX;
 
@@ -68,13 +69,21 @@ pub trait MessageSource {
     fn at(&self, index: u64) -> Result<Option<Self::Record>, Self::Damage>;
     /// The log indexes of the first [`TIES_MAX`] messages that have exactly this time, ascending.
     fn indexes_at(&self, time: Timestamp) -> Result<Vec<u64>, Self::Damage>;
-    /// The log indexes of those messages with these stanza ids that came from another server.
+    /// The [positions](super::joined) of those messages with these stanza ids that came from another server, in either part.
     fn imported(&self, ids: &[&str]) -> Result<BTreeMap<String, u64>, Self::Damage>;
 
     /// Where the messages visible under `retention` begin, and how many there are.
     fn extent(&self, retention: Retention) -> Result<Extent, Self::Damage>;
 
-    /// Whether the archive began with a record that is hidden from queries, and still has it. No later record has then expired.
+    /// The older part of the archive, if it has one. Only [`MessageSource::imported`] reads both parts.
+    fn older(&self) -> Option<Self>
+    where
+        Self: Sized,
+    {
+        None
+    }
+
+    /// Whether the archive began with a record outside this part, and still has it. No later record has then expired.
     fn has_hidden_start(&self) -> Result<bool, Self::Damage> {
         Ok(false)
     }
@@ -107,7 +116,7 @@ impl<R: ArchiveRecord> MessageSource for InMemory<'_, R> {
 
     fn imported(&self, ids: &[&str]) -> Result<BTreeMap<String, u64>, Infallible> {
         let found = self.0.iter().filter(|kept| ids.contains(&kept.stanza_id()));
-        Ok(found.map(|kept| (kept.stanza_id().to_owned(), kept.index())).collect())
+        Ok(found.map(|kept| (kept.stanza_id().to_owned(), LIVE + kept.index())).collect())
     }
 
     fn extent(&self, retention: Retention) -> Result<Extent, Infallible> {
@@ -158,20 +167,4 @@ pub fn scan<R: ArchiveRecord, E>(
         wanted.pass(&messages);
     }
     Ok(false)
-}
-
-/// A `MessageSource` that omits the messages beyond the archive's retention limits.
-pub(super) struct Retained<'a, S> {
-    pub all: &'a S,
-    pub extent: Extent,
-}
-
-impl<S: MessageSource> Retained<'_, S> {
-    pub fn page(&self, wanted: &Wanted) -> Result<MessagePage<S::Record>, S::Damage> {
-        self.all.page(&Wanted { after: wanted.after.max(self.extent.after), ..*wanted })
-    }
-
-    pub fn at(&self, index: u64) -> Result<Option<S::Record>, S::Damage> {
-        if Some(index) > self.extent.after { self.all.at(index) } else { Ok(None) }
-    }
 }

@@ -5,9 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
+use super::joined::{LIVE, position_of};
 use super::scanned::{Preview, SplitMessage};
 use super::source::SCANNED_AT_ONCE;
-use super::{ArchiveQuery, ArchiveRecord, MessagePage, MessageSource, PLACE_DIGITS, ScannedMessage, Wanted, place_of};
+use super::{ArchiveQuery, ArchiveRecord, Joined, MessagePage, MessageSource, PLACE_DIGITS, Placed, ScannedMessage, Wanted};
 use crate::content::ContentKind;
 use crate::{Element, ns};
 
@@ -52,7 +53,7 @@ pub struct UnreadCount {
     edits: BTreeMap<SentId, Edit>,
     count: u32,
     last: Option<LastMessage>,
-    /// The log index of the oldest record so far.
+    /// The position of the oldest record so far.
     reached: Option<u64>,
 }
 
@@ -91,13 +92,13 @@ impl UnreadCount {
         self.last.is_some() && (self.has_reached_read || self.count == COUNT_MAX)
     }
 
-    /// The log index of the message to show, if the scan has found one.
-    pub fn last_index(&self) -> Option<u64> {
+    /// The position of the message to show, if the scan has found one.
+    pub fn last_position(&self) -> Option<u64> {
         self.last.as_ref().map(|last| last.index)
     }
 
     /// Takes the next older message.
-    pub fn add(&mut self, record: &impl ArchiveRecord, message: &ScannedMessage) {
+    pub fn add(&mut self, record: &Placed<impl ArchiveRecord>, message: &ScannedMessage) {
         debug_assert!(!self.is_done(), "a finished count takes no message");
         let message = SplitMessage::of(message);
         self.pass(record);
@@ -128,15 +129,22 @@ impl UnreadCount {
 
     /// Whether all read positions precede the oldest record of the scan.
     fn has_only_expired_positions(&self) -> bool {
-        self.displayed.iter().chain(&self.after).all(|id| place_of(id).is_some_and(|index| Some(index) < self.reached))
+        self.displayed.iter().chain(&self.after).all(|id| position_of(id).is_some_and(|index| Some(index) < self.reached))
     }
 
     /// Notes the next older record. Even one that no query shows can be the read position.
-    fn pass(&mut self, record: &impl ArchiveRecord) {
+    fn pass(&mut self, record: &Placed<impl ArchiveRecord>) {
         let stanza_id = record.stanza_id();
         let is_read = self.after.as_deref().is_some_and(|id| id == stanza_id || is_unstored_after(id, record.index(), stanza_id));
         self.has_reached_read |= is_read || self.displayed.contains(stanza_id);
+
+        // A read position that the live part has lost still follows all of the older part.
+        self.has_reached_read |= record.position < LIVE && self.reached >= Some(LIVE) && self.has_only_expired_positions();
         self.reached = Some(record.index());
+
+        // The user has read those at the old server, unless a marker says otherwise.
+        let is_imported = position_of(stanza_id) != Some(record.position);
+        self.has_reached_read |= is_imported && self.after.is_none() && self.displayed.is_empty();
     }
 
     fn follow_markers(&mut self, message: &SplitMessage) {
@@ -147,7 +155,7 @@ impl UnreadCount {
         }
     }
 
-    fn add_line(&mut self, record: &impl ArchiveRecord, message: &SplitMessage) {
+    fn add_line(&mut self, record: &Placed<impl ArchiveRecord>, message: &SplitMessage) {
         let corrected = match self.take_edit(record.stanza_id(), message) {
             Some(Edit::Retracted) => return,
             Some(Edit::Corrected { preview, .. }) => Some(preview),
@@ -189,7 +197,7 @@ impl UnreadCount {
 /// A room puts the end of the previous line's id into that of a line which it does not archive, right after the log index.
 fn is_unstored_after(id: &str, index: u64, stanza_id: &str) -> bool {
     let is_named = id.get(PLACE_DIGITS..PLACE_DIGITS + NAMING_DIGITS).is_some_and(|end| stanza_id.ends_with(end));
-    is_named && place_of(id).is_some_and(|place| index < place)
+    is_named && position_of(id).is_some_and(|place| index < place)
 }
 
 impl SentId {
@@ -198,21 +206,20 @@ impl SentId {
     }
 }
 
-/// The `<unread/>` element for the messages in `range`, which are one conversation.
+/// The `<unread/>` element for an archive that is one conversation.
 pub(super) fn count<Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
     query: &Q,
     after: Option<String>,
-    range: Wanted,
-    source: &S,
+    source: &Joined<S>,
 ) -> Result<Element, S::Damage> {
     let mut count = UnreadCount::new(query.own_sender(), after);
-    let read = |wanted: &Wanted| source.page_to_count(wanted);
-    let stop = scan_back(read, range, ROOM_SCAN, |record| {
+    let read = |wanted: &Wanted| source.page_by(wanted, S::page_to_count);
+    let stop = scan_back(read, Wanted::default(), ROOM_SCAN, |record| {
         let message = record.scanned();
         let is_before_membership = Some(record.time()) < query.unread_since();
         count.has_reached_read |= is_before_membership;
 
-        if count.is_done() || query.hides(record.index(), &message) {
+        if count.is_done() || query.hides(record.record.index(), &message) {
             count.pass(record);
         } else {
             count.add(record, &message);

@@ -1,11 +1,13 @@
 //! The personal archive of an account's file (XEP-0227). Its messages keep their stanza ids and their times.
 //!
-//! Queries rely on times that never go back, so an archive takes imported messages only until its first live one.
+//! Queries rely on times that never go back, so the live part takes imported messages only until its first live one. The older part
+//! takes them at any time.
 
 use std::sync::Arc;
 
 use conclave_xmpp::archive::AccountMessage;
-use conclave_xmpp::{BareJid, Element, Limit, Timestamp, ns};
+use conclave_xmpp::archive::joined::older_part;
+use conclave_xmpp::{BareJid, Element, Feature, Limit, Timestamp, ns};
 
 use super::messages::{MovedMessage, direct_message, stamp_of};
 use crate::{AccountData, AccountStep, BoundSessions, Decision};
@@ -23,9 +25,11 @@ pub struct ImportedMessage {
     pub id: Arc<str>,
     /// The message, without that id.
     pub message: MovedMessage,
+    /// Whether it goes into the older part of the archive. Since feature level 22.
+    pub is_older: bool,
 }
 
-/// Where the imported part of an archive ends.
+/// Where the imported messages of a part of an archive end.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ArchiveMark {
     /// The stanza id of the last imported message; empty before the first.
@@ -58,13 +62,14 @@ impl ImportedMessage {
         let is_by_account = |id: &Element| id.attribute("by").is_some_and(|by| BareJid::from_stored(by).is_same(account));
         message.payloads.retain(|payload| !(payload.is("stanza-id", ns::STANZA_ID) && is_by_account(payload)));
 
-        Ok(ImportedMessage { id, message: MovedMessage::of(account, message, time)? })
+        Ok(ImportedMessage { id, message: MovedMessage::of(account, message, time)?, is_older: false })
     }
 
     /// The record for the archive. `state` includes the entry at `index`, which was logged at `now`.
     pub fn record(&self, account: &BareJid, state: &BoundSessions, index: u64, now: Timestamp) -> Option<AccountMessage> {
         let MovedMessage { time, from, to, stanza } = self.message.clone();
         let archive = state.data(account).archive?;
+        let archive = if self.is_older { older_part(archive) } else { archive };
         let stanza_id = self.id.to_string();
         Some(AccountMessage { account: account.clone(), archive, index, time: time.min(now), stanza_id, from, to, stanza })
     }
@@ -76,11 +81,22 @@ impl AccountData {
         self.imported.as_deref().cloned().unwrap_or_else(without_imports)
     }
 
+    pub(super) fn older_mark(&self) -> ArchiveMark {
+        self.merged.as_deref().cloned().unwrap_or_default()
+    }
+
     /// Applies the import of the entry at `index`.
     pub(crate) fn note_imported(&mut self, imported: &ImportedMessage, index: u64) {
-        debug_assert!(!self.archive_mark().is_closed, "an imported message follows a live one");
+        let mark = Some(Arc::new(ArchiveMark { last: imported.id.clone(), time: imported.message.time, is_closed: false }));
+        if imported.is_older {
+            // The live part stays as open or as closed as it was.
+            self.imported = Some(Arc::new(self.archive_mark()));
+            self.merged = mark;
+        } else {
+            debug_assert!(!self.archive_mark().is_closed, "an imported message follows a live one");
+            self.imported = mark;
+        }
         self.archive.get_or_insert(index);
-        self.imported = Some(Arc::new(ArchiveMark { last: imported.id.clone(), time: imported.message.time, is_closed: false }));
     }
 
     /// Whether the last message of the archive is an imported one.
@@ -94,14 +110,20 @@ impl AccountData {
 }
 
 impl Decision {
-    /// Appends the messages that follow the archive's last one. A retry therefore adds just those that a failover has lost.
+    /// Appends the messages that follow the last one of their part. A retry therefore adds just those that a failover has lost.
     pub(super) fn append_to_archive(
         &self,
         account: &BareJid,
         after: &str,
         batch: &[ImportedMessage],
     ) -> Option<Vec<AccountStep>> {
-        let mark = self.data(account).archive_mark();
+        let is_older = batch.first().is_some_and(|first| first.is_older);
+        if batch.iter().any(|imported| imported.is_older != is_older) || (is_older && !self.has(Feature::OlderParts)) {
+            return None;
+        }
+
+        let data = self.data(account);
+        let mark = if is_older { data.older_mark() } else { data.archive_mark() };
         let mut ids = [after].into_iter().chain(batch.iter().map(|imported| &*imported.id));
         let new = &batch[ids.position(|id| id == &*mark.last)?..];
         if new.len() > BATCH_MESSAGES_MAX || (mark.is_closed && !new.is_empty()) {

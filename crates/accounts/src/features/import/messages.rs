@@ -6,6 +6,9 @@ use super::archive::{ArchiveMark, ImportedMessage};
 use crate::outbound::check_size;
 use crate::{AccountStep, BoundSessions, Decision};
 
+/// A room searches its archive for each retraction of a request, and tells its occupants.
+pub const BATCH_RETRACTIONS_MAX: usize = 20;
+
 /// A direct message from another server.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct MovedMessage {
@@ -44,13 +47,17 @@ pub enum MessageBatch {
     },
     /// Replaces the offline messages of earlier imports.
     Offline(Vec<MovedMessage>),
+    /// Wipes the archived messages with these stanza ids. Since feature level 22.
+    Retractions(Vec<String>),
 }
 
 /// Which messages an account takes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ImportProgress {
-    /// Where the imported part of the archive ends.
+    /// Where the imported messages of the live part end.
     pub mark: ArchiveMark,
+    /// Where the older part ends.
+    pub older: ArchiveMark,
     /// Whether a client has logged in. It would get imported offline messages twice.
     pub is_in_use: bool,
 }
@@ -97,7 +104,8 @@ pub(super) fn stamp_of(delay: &Element) -> Option<Timestamp> {
 impl BoundSessions {
     /// The answer to a [`MessageImport`].
     pub fn import_progress(&self, account: &BareJid) -> ImportProgress {
-        ImportProgress { mark: self.data(account).archive_mark(), is_in_use: self.is_in_use(account) }
+        let data = self.data(account);
+        ImportProgress { mark: data.archive_mark(), older: data.older_mark(), is_in_use: self.is_in_use(account) }
     }
 }
 
@@ -113,6 +121,7 @@ impl Decision {
             MessageBatch::None => Vec::new(),
             MessageBatch::Archive { after, messages } => self.append_to_archive(account, after, messages)?,
             MessageBatch::Offline(messages) => self.replace_offline(account, messages)?,
+            MessageBatch::Retractions(retractions) => self.marks_of_import(account, retractions)?,
         };
         (steps.is_empty() || self.check_disk().is_ok()).then_some(steps)
     }

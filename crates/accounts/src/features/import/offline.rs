@@ -11,6 +11,7 @@ use crate::features::export;
 use crate::features::messages::{FiledMessage, parse};
 use crate::features::pending::rules::{BYTES_MAX, MESSAGES_MAX};
 use crate::features::pending::{Fallback, PendingChange, Quota, Tracking, Unarchived};
+use crate::features::wipes::{Revision, WipeKey};
 use crate::{AccountStep, Decision};
 
 /// The offline messages of one account, as far as they fit into offline storage.
@@ -25,6 +26,8 @@ pub struct OfflineMessages {
 struct Kept {
     message: MovedMessage,
     is_talk: bool,
+    /// `None` for a retraction.
+    revision: Option<Revision>,
 }
 
 impl OfflineMessages {
@@ -44,14 +47,36 @@ impl OfflineMessages {
             return Err("a message belongs to another account".to_owned());
         }
 
+        let revision = self.note_revision(account, &message);
         self.bytes += message.stanza.rest.len();
-        self.kept.push_back(Kept { message, is_talk });
+        self.kept.push_back(Kept { message, is_talk, revision });
         while self.kept.len() > MESSAGES_MAX || self.bytes > BYTES_MAX {
             let least = self.kept.iter().position(|kept| !kept.is_talk).unwrap_or_else(|| self.oldest_of_busiest_sender());
             self.bytes -= self.kept.remove(least).map_or(0, |kept| kept.message.stanza.rest.len());
             self.excess += 1;
         }
         Ok(())
+    }
+
+    /// Drops what `moved` retracts, if it is a retraction.
+    fn note_revision(&mut self, account: &BareJid, moved: &MovedMessage) -> Option<Revision> {
+        let message = parse(&moved.stanza, &moved.to)?;
+        if let Some(key) = WipeKey::of_retracted(account, &moved.from, &moved.to, &message) {
+            self.drop_revisions(key);
+        }
+        Revision::of(account, &moved.from, &moved.to, &message)
+    }
+
+    /// Drops the message that `key` names, and all that corrects it or that it corrects.
+    fn drop_revisions(&mut self, key: WipeKey) {
+        let mut keys = vec![key];
+        while let Some(key) = keys.pop() {
+            let is_named = |kept: &Kept| kept.revision.iter().flat_map(Revision::all_keys).any(|own| own == key);
+            while let Some(gone) = self.kept.iter().position(is_named).and_then(|at| self.kept.remove(at)) {
+                self.bytes -= gone.message.stanza.rest.len();
+                keys.extend(gone.revision.iter().flat_map(Revision::all_keys));
+            }
+        }
     }
 
     /// One sender's flood must not displace the messages of the others.

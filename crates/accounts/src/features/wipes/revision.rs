@@ -19,7 +19,7 @@ pub struct WipeKey {
 }
 
 /// A message, or one of its corrections.
-pub(super) struct Revision {
+pub(crate) struct Revision {
     pub keys: Vec<WipeKey>,
     pub corrects: Option<WipeKey>,
 }
@@ -36,7 +36,7 @@ struct Line<'a> {
 
 impl WipeKey {
     /// The key of the message that `message` retracts, if it is a retraction.
-    pub(super) fn of_retracted(account: &BareJid, from: &Jid, to: &Jid, message: &Message) -> Option<WipeKey> {
+    pub(crate) fn of_retracted(account: &BareJid, from: &Jid, to: &Jid, message: &Message) -> Option<WipeKey> {
         // This runs for each message, and nearly none is a retraction.
         let may_retract = |payload: &Element| retracted_id(payload).is_some() || payload.is("mentions", ns::MENTIONS);
         if !message.payloads.iter().any(may_retract) {
@@ -45,6 +45,10 @@ impl WipeKey {
 
         let line = Line::of(account, from, to, message);
         line.retracted_id().map(|id| line.key(id))
+    }
+
+    pub(super) fn of_imported(stanza_id: &str) -> WipeKey {
+        WipeKey { conversation: 0, id: digest("", stanza_id) }
     }
 
     pub(super) fn of_purge(purged: &Undelivered) -> WipeKey {
@@ -69,6 +73,11 @@ impl Revision {
         keys.extend(stanza_id.map(|id| WipeKey { conversation: line.conversation, id: digest("", id) }));
 
         Some(Revision { keys, corrects: line.id_in("replace", ns::CORRECT).map(|id| line.key(id)) })
+    }
+
+    /// Its own keys, and that of the message that it corrects.
+    pub fn all_keys(&self) -> impl Iterator<Item = WipeKey> {
+        self.keys.iter().copied().chain(self.corrects)
     }
 }
 

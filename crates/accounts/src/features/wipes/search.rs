@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{ControlFlow, RangeInclusive};
 
+use conclave_xmpp::archive::joined::LIVE;
 use conclave_xmpp::archive::unread::{ScanLimit, scan_back};
-use conclave_xmpp::archive::{AccountMessage, MessageSource, Wanted};
+use conclave_xmpp::archive::{AccountMessage, Joined, MessageSource, Wanted};
 use conclave_xmpp::{BareJid, Fragment, Jid, Message, Timestamp};
 
 use super::revision::{Revision, conversation};
@@ -94,7 +95,7 @@ impl Filed {
     /// `None` if the message links no file.
     fn linking(&self, due: &DueWipe) -> Option<Linking> {
         let change = match due.target {
-            WipeTarget::Retracted { .. } => LinkChange::Retracted,
+            WipeTarget::Retracted { .. } | WipeTarget::Imported(_) => LinkChange::Retracted,
             WipeTarget::Undelivered(_) => LinkChange::Moderated,
         };
 
@@ -148,7 +149,10 @@ impl WipeSearch {
     pub fn run(&self, source: &impl MessageSource<Record = AccountMessage>) -> WipesFound {
         let unarchived = self.unarchived();
         let mut progress = Progress::default();
-        let mut has_failed = self.find_retracted(source, &unarchived, &mut progress).is_err();
+        let older = source.older();
+        let joined = Joined::whole(source, older.as_ref());
+        let mut has_failed = self.find_retracted(&joined, &unarchived, &mut progress).is_err();
+        has_failed |= self.find_imported(&joined, &mut progress).is_err();
 
         for (key, due) in self.data.wipes.entries() {
             if let WipeTarget::Undelivered(purged) = &due.target {
@@ -160,7 +164,8 @@ impl WipeSearch {
 
         let mut messages = Vec::new();
         for (index, due) in progress.found {
-            let record = source.at(index).inspect_err(|_| has_failed = true).unwrap_or_default();
+            let record = [source].into_iter().chain(&older).find_map(|part| part.at(index).transpose()).transpose();
+            let record = record.inspect_err(|_| has_failed = true).unwrap_or_default();
             let record = record.filter(|record| !is_tombstone(record));
 
             let linking = match &record {
@@ -188,7 +193,7 @@ impl WipeSearch {
 
     fn find_retracted<'a, S: MessageSource<Record = AccountMessage>>(
         &'a self,
-        source: &S,
+        source: &Joined<S>,
         unarchived: &[Filed],
         progress: &mut Progress<'a>,
     ) -> Result<(), S::Damage> {
@@ -199,11 +204,11 @@ impl WipeSearch {
 
         let mut unarchived = unarchived.iter().rev().peekable();
         let read = |wanted: &Wanted| source.page(wanted);
-        let scanned = scan_back(read, Wanted::default(), THOROUGH, |record| {
-            while let Some(newer) = unarchived.next_if(|filed| filed.index > record.index) {
+        let scanned = scan_back(read, Wanted::default(), THOROUGH, |placed| {
+            while let Some(newer) = unarchived.next_if(|filed| LIVE + filed.index > placed.position) {
                 retracted.visit(newer);
             }
-            retracted.visit_record(record);
+            retracted.visit_record(&placed.record);
 
             progress.records += 1;
             if retracted.goes_on(progress.records) { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
@@ -212,6 +217,20 @@ impl WipeSearch {
         unarchived.for_each(|older| retracted.visit(older));
         progress.found.extend(retracted.finish());
         scanned.map(drop)
+    }
+
+    fn find_imported<'a, S: MessageSource>(&'a self, source: &Joined<S>, progress: &mut Progress<'a>) -> Result<(), S::Damage> {
+        let mut marks = BTreeMap::new();
+        for (_, due) in self.data.wipes.entries() {
+            if let WipeTarget::Imported(id) = &due.target {
+                marks.insert(&**id, due);
+            }
+        }
+
+        for (id, position) in source.positions(&Vec::from_iter(marks.keys().copied()))? {
+            progress.found.extend(marks.get(id.as_str()).map(|due| (position % LIVE, *due)));
+        }
+        Ok(())
     }
 
     fn find_undelivered<'a, S: MessageSource<Record = AccountMessage>>(

@@ -28,7 +28,7 @@ pub(super) fn tombstone(record: AccountMessage, due: &DueWipe) -> Option<Account
     });
     let by = match &due.target {
         WipeTarget::Retracted { by, .. } => by.as_deref(),
-        WipeTarget::Undelivered(_) => None,
+        WipeTarget::Imported(_) | WipeTarget::Undelivered(_) => None,
     };
     let retracted = Element::new("retracted", ns::RETRACT).with_some("id", by).with("stamp", &due.time.to_string());
     message.payloads = kept.chain([retracted]).collect();

@@ -34,9 +34,11 @@ impl Accounts {
         // Offline messages wait in the state store. Archived ones do not pass it.
         let unsaved_bytes: usize = match &request.batch {
             MessageBatch::Offline(messages) => messages.iter().map(|moved| size::RECORD_BYTES + moved.stanza.rest.len()).sum(),
-            MessageBatch::None | MessageBatch::Archive { .. } => 0,
+            MessageBatch::None | MessageBatch::Archive { .. } | MessageBatch::Retractions(_) => 0,
         };
-        if unsaved_bytes > 0 && !home.admit_import() {
+        let awaits_wipes = matches!(request.batch, MessageBatch::Retractions(_))
+            && home.speculative_accounts().data(&request.account).has_many_wipes();
+        if awaits_wipes || (unsaved_bytes > 0 && !home.admit_import()) {
             return home.tell(asking, Verdict::Busy);
         }
 

@@ -10,7 +10,7 @@ use conclave_accounts::features::pending::OfflinePage;
 use conclave_accounts::features::reports::listing::ReportCursor;
 use conclave_accounts::features::wipes::{WipeSearch, WipesFound, is_tombstone};
 use conclave_accounts::{AccountIq, Payloads, QueryOutcome, Serial};
-use conclave_xmpp::archive::{self, AccountMessage, ArchiveRequest, InMemory, MessageSource, Retention};
+use conclave_xmpp::archive::{self, AccountMessage, ArchiveRequest, InMemory, Joined, MessageSource, Retention};
 use conclave_xmpp::{Attachment, BareJid, Encoded, Fragment, Jid, Session, Stanza, StanzaError, Timestamp};
 
 use super::Accounts;
@@ -116,7 +116,7 @@ pub(super) enum ArchiveWanted {
     /// The offline messages that are about to expire.
     Expiring(OfflinePage),
     Wipes(Box<WipeSearch>),
-    ExportAfter(u64),
+    ExportAfter(i64),
     Reports(ReportCursor),
 }
 
@@ -156,8 +156,9 @@ impl ArchiveJob {
     ) -> Result<ReadResult, S::Damage> {
         match &self.wanted {
             ArchiveWanted::Page(request, asked) => {
-                archive::answer(&OwnArchiveQuery { request, archive: self.archive }, asked, retention, source)
-                    .map(ReadResult::Page)
+                let older = source.older();
+                let joined = Joined::of(source, older.as_ref(), retention)?;
+                archive::answer(&OwnArchiveQuery { request, archive: self.archive }, asked, &joined).map(ReadResult::Page)
             }
             ArchiveWanted::DirectChats(asked) => asked.answer(source, retention).map(|list| ReadResult::Page(vec![list])),
             ArchiveWanted::ExportAfter(after) => ExportPage::archive(source, *after, retention).map(ReadResult::Exported),

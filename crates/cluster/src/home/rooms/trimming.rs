@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use conclave_muc::trimming::{HiddenQuery, Wait};
+use conclave_muc::trimming::{HiddenQuery, PartEnds, Wait};
 use conclave_muc::{ClockGaps, ClockTime, Room};
 use conclave_xmpp::{BareJid, Feature};
 
@@ -79,7 +79,7 @@ impl Rooms {
     }
 
     /// `last` is the archive's answer. Without one, the room waits for the next scan.
-    pub fn hidden_found(&mut self, home: &mut HomeContext, asked: &FindingHidden, last: Option<u64>) {
+    pub fn hidden_found(&mut self, home: &mut HomeContext, asked: &FindingHidden, last: Option<PartEnds>) {
         if asked.epoch != home.shared.epoch {
             return;
         }
@@ -107,12 +107,12 @@ impl Rooms {
                 self.trims.is_reading = true;
                 home.start_job(Job::FindHidden(Box::new(asked)));
             } else {
-                self.trim(home, &asked, 0);
+                self.trim(home, &asked, PartEnds::default());
             }
         }
     }
 
-    fn trim(&mut self, home: &mut HomeContext, FindingHidden { room, query, .. }: &FindingHidden, last: u64) {
+    fn trim(&mut self, home: &mut HomeContext, FindingHidden { room, query, .. }: &FindingHidden, last: PartEnds) {
         let (cutoffs, now) = (home.shared.cutoffs, home.shared.clock);
         let wait = Wait { now, period_ms: cutoffs.period_ms, is_due: |since| cutoffs.is_due(since, now) };
         if let Some(change) = home.speculative_room(room).trim(query, last, &wait) {

@@ -13,6 +13,7 @@ pub fn encode_moved(MovedMessage { time, from, to, stanza }: &MovedMessage) -> p
         from: from.to_string(),
         to: to.to_string(),
         message: stanza.rest.clone(),
+        is_older: false,
     }
 }
 
@@ -25,12 +26,12 @@ pub fn decode_moved(moved: proto::MovedMessage) -> MovedMessage {
     }
 }
 
-pub fn encode_imported(ImportedMessage { id, message }: &ImportedMessage) -> proto::MovedMessage {
-    proto::MovedMessage { id: id.to_string(), ..encode_moved(message) }
+pub fn encode_imported(ImportedMessage { id, message, is_older }: &ImportedMessage) -> proto::MovedMessage {
+    proto::MovedMessage { id: id.to_string(), is_older: *is_older, ..encode_moved(message) }
 }
 
 pub fn decode_imported(moved: proto::MovedMessage) -> ImportedMessage {
-    ImportedMessage { id: moved.id.as_str().into(), message: decode_moved(moved) }
+    ImportedMessage { id: moved.id.as_str().into(), is_older: moved.is_older, message: decode_moved(moved) }
 }
 
 pub fn encode_mark(ArchiveMark { last, time, is_closed }: &ArchiveMark) -> proto::ArchiveMark {

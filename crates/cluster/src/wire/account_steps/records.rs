@@ -62,6 +62,7 @@ pub(super) fn encode_record(change: &DataChange) -> proto::Record {
             record(Kind::TeamBookmark, "", room.as_str(), origin.as_ref().map(encode_origin))
         }
         DataChange::Archive(archive) => single(Kind::Archive, archive.map(Value::Number)),
+        DataChange::Merged(mark) => single(Kind::Merged, mark.as_deref().map(imports::encode_mark).map(Value::ArchiveMark)),
         DataChange::Imported(mark) => single(Kind::Imported, mark.as_deref().map(imports::encode_mark).map(Value::ArchiveMark)),
         DataChange::Preferences(preferences) => single(Kind::Preferences, preferences.as_deref().map(encode_preferences)),
         DataChange::Offline(index, bytes) => {
@@ -110,6 +111,7 @@ pub(super) fn decode_record(record: proto::Record) -> Decoded<DataChange> {
         Kind::Subscriber => DataChange::Subscriber((node.into(), bare()), value.map(decode_subscribers).transpose()?),
         Kind::TeamBookmark => DataChange::TeamBookmark(bare(), value.map(decode_origin).transpose()?),
         Kind::Archive => DataChange::Archive(value!(Number)),
+        Kind::Merged => DataChange::Merged(value!(ArchiveMark).map(imports::decode_mark).map(Arc::new)),
         Kind::Imported => DataChange::Imported(value!(ArchiveMark).map(imports::decode_mark).map(Arc::new)),
         Kind::Preferences => DataChange::Preferences(value!(Preferences).map(decode_preferences).transpose()?),
         Kind::Offline => DataChange::Offline(index, value!(Number).map(|bytes| bytes as u32)),

@@ -16,6 +16,7 @@ pub fn encode_mark(DueWipe { time, target }: &DueWipe) -> proto::DueWipe {
         WipeTarget::Retracted { by, is_thorough } => {
             Target::Retracted(proto::Retracted { by: by.as_deref().map(str::to_owned), is_thorough: *is_thorough })
         }
+        WipeTarget::Imported(id) => Target::ImportedId(id.to_string()),
         WipeTarget::Undelivered(purged) => Target::Undelivered(encode_undelivered(purged)),
     };
     proto::DueWipe { time_ms: time.0, target: Some(target) }
@@ -24,6 +25,7 @@ pub fn encode_mark(DueWipe { time, target }: &DueWipe) -> proto::DueWipe {
 pub fn decode_mark(mark: proto::DueWipe) -> Decoded<DueWipe> {
     let target = match mark.target.ok_or_else(|| Undecodable::lacks("the target of a wipe"))? {
         Target::Retracted(proto::Retracted { by, is_thorough }) => WipeTarget::Retracted { by: by.map(Arc::from), is_thorough },
+        Target::ImportedId(id) => WipeTarget::Imported(id.into()),
         Target::Undelivered(purged) => WipeTarget::Undelivered(decode_undelivered(&purged)),
     };
     Ok(DueWipe { time: Timestamp(mark.time_ms), target })

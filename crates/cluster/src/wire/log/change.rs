@@ -58,12 +58,10 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
         // No check of `level` is needed: homes propose `Trim` only from feature level 22 on.
         Change::Trim(trimming) => To::Trim(encode_trimming(trimming)),
         // No check of `level` is needed: only a room of feature level 13 or later takes imports.
-        Change::Import(ImportedMessage { message, sender }) => To::Import(archive::encode(&ArchivedMessage {
-            archive: 0,
-            index: 0,
-            message: message.clone(),
-            sender: sender.clone(),
-        })),
+        Change::Import(ImportedMessage { message, sender, is_older }) => {
+            let kept = ArchivedMessage { archive: 0, index: 0, message: message.clone(), sender: sender.clone() };
+            if *is_older { To::ImportOlder(archive::encode(&kept)) } else { To::Import(archive::encode(&kept)) }
+        }
         Change::ImportSubject(subject) => To::ImportSubject(subject.as_ref().map(room::encode_subject).unwrap_or_default()),
         // No check of `level` is needed: homes propose `ImportDates` only from feature level 22 on.
         Change::ImportDates(dates) => To::ImportDates(proto::MembershipDates { dates: dates.iter().map(encode_date).collect() }),
@@ -166,10 +164,8 @@ pub(super) fn decode_change(change: proto::entry::Change, jid: &BareJid) -> Deco
         }),
         From::TrimHistoryMs(before) => Change::TrimHistory(Timestamp(before)),
         From::Trim(trimming) => Change::Trim(decode_trimming(trimming)),
-        From::Import(bytes) => {
-            let ArchivedMessage { message, sender, .. } = archive::decode(&bytes, jid, 0, 0)?;
-            Change::Import(ImportedMessage { message, sender })
-        }
+        From::Import(bytes) => decode_import(&bytes, jid, false)?,
+        From::ImportOlder(bytes) => decode_import(&bytes, jid, true)?,
         From::ImportSubject(bytes) if bytes.is_empty() => Change::ImportSubject(None),
         From::ImportSubject(bytes) => Change::ImportSubject(Some(room::decode_subject(&bytes, jid)?)),
         From::Create(whole) => Change::Create(Box::new(change::WholeRoom {
@@ -403,6 +399,7 @@ fn encode_revisions(revisions: &[change::Retracted], level: u32) -> Vec<proto::R
             .map(BareJid::to_string)
             .collect(),
         id_digests: message.id_digests.iter().copied().filter(|_| Feature::ThoroughRetractions.exists_at(level)).collect(),
+        imported_at: message.imported_at.filter(|_| Feature::OlderParts.exists_at(level)),
     };
     revisions.iter().filter(|_| Feature::WipedCorrections.exists_at(level)).map(encode).collect()
 }
@@ -414,8 +411,14 @@ fn decode_revision(message: proto::Retracted) -> change::Retracted {
         occupant_id: message.occupant_id.map(Into::into),
         id: message.id.map(Into::into),
         id_digests: message.id_digests,
+        imported_at: message.imported_at,
         mentioned: message.mentioned.iter().map(|member| BareJid::from_stored(member)).collect(),
     }
+}
+
+fn decode_import(bytes: &[u8], room: &BareJid, is_older: bool) -> Decoded<Change> {
+    let ArchivedMessage { message, sender, .. } = archive::decode(bytes, room, 0, 0)?;
+    Ok(Change::Import(ImportedMessage { message, sender, is_older }))
 }
 
 fn encode_date(date: &change::MembershipDate) -> proto::MembershipDate {

@@ -25,11 +25,11 @@ pub(crate) fn decode_trimming(trimming: proto::Trimming) -> Arc<Trimming> {
     })
 }
 
-fn encode_oldest(Oldest { archive, history }: Oldest) -> proto::Oldest {
-    proto::Oldest { archive, history }
+fn encode_oldest(Oldest { archive, older, history }: Oldest) -> proto::Oldest {
+    proto::Oldest { archive, older, history }
 }
 
 fn decode_oldest(oldest: Option<proto::Oldest>) -> Oldest {
-    let proto::Oldest { archive, history } = oldest.unwrap_or_default();
-    Oldest { archive, history }
+    let proto::Oldest { archive, older, history } = oldest.unwrap_or_default();
+    Oldest { archive, older, history }
 }

@@ -131,6 +131,7 @@ fn record(d: &mut Dice) -> DataChange {
         10 => DataChange::Offline(d.number(), d.some(|d| d.number() as u32)),
         11 if d.flag() => {
             let retracted = WipeTarget::Retracted { by: d.some(Dice::text), is_thorough: d.flag() };
+            let retracted = if d.flag() { retracted } else { WipeTarget::Imported(d.text()) };
             let purged = WipeTarget::Undelivered(Undelivered { sender: d.bare(), since: time, until: Timestamp(d.number()) });
             let due = DueWipe { time, target: d.pick([retracted, purged]) };
             DataChange::Wipe(WipeKey { conversation: d.number(), id: d.number() }, d.flag().then_some(due))
@@ -335,7 +336,7 @@ fn step(d: &mut Dice, stanzas: &[Encoded; 3]) -> AccountStep {
         }
         13 => {
             let message = MovedMessage { time: Timestamp(d.number()), from, to, stanza: d.stanza(StanzaName::Message) };
-            AccountStep::Import(account, ImportedMessage { id: d.text(), message }.into())
+            AccountStep::Import(account, ImportedMessage { id: d.text(), message, is_older: d.flag() }.into())
         }
         12 => AccountStep::Seat(d.session(), seat_change(d).into()),
         8 => {

@@ -9,7 +9,7 @@ use conclave_xmpp::{Element, Fragment, FullJid, Stanza, StanzaName, StanzaWriter
 use super::stanzas::*;
 use super::world::{World, account};
 
-/// Ann's account and archive. Message N has the id `cN` and the stanza id `sN`.
+/// Ann's account and archive. Message N has the id `cN` and the log index N.
 struct Inbox {
     world: World,
     records: Vec<AccountMessage>,
@@ -35,7 +35,7 @@ impl Inbox {
             archive: 1,
             index,
             time: Timestamp(index),
-            stanza_id: format!("s{index}"),
+            stanza_id: format!("{index:016x}"),
             from: account(from).into(),
             to: account(to).into(),
             stanza: StanzaWriter::new(StanzaName::Message).attribute("id", &format!("c{index}")).fragment(&content).finish(),
@@ -80,7 +80,7 @@ fn each_chat_is_read_up_to_its_newer_marker() {
     inbox.file("bob", "ann", "", &reference("displayed", ns::CHAT_MARKERS, "c5"));
     inbox.file("ann", "cat", "bye", "");
 
-    for (peer, id) in [("bob@o", "s3"), ("cat@o", "s2"), ("dan@o", "undone")] {
+    for (peer, id) in [("bob@o", "0000000000000003"), ("cat@o", "0000000000000002"), ("dan@o", "undone")] {
         let marker = format!("<displayed xmlns='{}'>{}</displayed>", ns::MDS, reference("stanza-id", ns::STANZA_ID, id));
         has(&inbox.world.ask("ann/1", &publish(ns::MDS, peer, &marker, &[])), RESULT);
     }

@@ -69,6 +69,7 @@ fn revisions() -> Vec<Retracted> {
         id: None,
         mentioned: Vec::new(),
         id_digests: Vec::new(),
+        imported_at: None,
     };
     vec![
         Retracted {
@@ -352,12 +353,12 @@ pub fn changes_of_level_13() -> Vec<Change> {
 /// Changes of feature level 22: limits that erase, what they erase, and a line while the archive is off.
 pub fn trims() -> Vec<Change> {
     let config = Box::new(RoomConfig { archive_days: 1, limits_erase: true, ..config() });
-    let waiting = vec![Waiting { hidden: Oldest { archive: 7, history: 8 }, since: ClockTime(9) }];
+    let waiting = vec![Waiting { hidden: Oldest { archive: 7, older: 3, history: 8 }, since: ClockTime(9) }];
     vec![
         Change::Configure(Configuration { resends_presences: true, ..Configuration::of(config) }),
         Change::Message(Said { is_archive_paused: true, ..said(true) }),
         Change::Trim(Trimming::default().into()),
-        Change::Trim(Trimming { erased: Oldest { archive: 5, history: 6 }, waiting, messages_max: 7 }.into()),
+        Change::Trim(Trimming { erased: Oldest { archive: 5, older: 4, history: 6 }, waiting, messages_max: 7 }.into()),
         Change::ImportDates([None, Some(Timestamp(8))].map(|since| MembershipDate { jid: bare("a@h"), since }).into()),
         Change::Message(Said { remote: Some(RemoteLine { digest: "d".into(), stream: 9 }), ..said(true) }),
     ]

@@ -2,11 +2,13 @@
 
 #![allow(dead_code, missing_docs, clippy::unwrap_used)] // each test file uses a part of it
 
+mod part;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use conclave_muc::PrivilegeUse;
-use conclave_muc::archive::{self, ArchivedMessage, InMemory};
+use conclave_muc::archive::{self, ArchivedMessage};
 use conclave_muc::consent::{Assignment, Guard, Requested, Verdict};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_muc::{
@@ -16,6 +18,7 @@ use conclave_muc::{
 use conclave_xmpp::parser::{NAMESPACES_MAX, Parser, ParserLimits, XmlEvent};
 use conclave_xmpp::{Attachment, BareJid, Encoded, FullJid, Message, Session, Stanza, Timestamp};
 use expect_test::Expect;
+pub use part::Part;
 
 const LIMITS: ParserLimits = ParserLimits {
     stanza_bytes_max: 4_000_000,
@@ -280,7 +283,7 @@ impl Stage {
             Ok(Outcome::Ask(iq)) => self.send(&[Effect::answer(&iq.asked, iq.stanza)]),
             Ok(Outcome::Answered { asker, answer, .. }) => self.send(&[Effect::answer(&asker, answer)]),
             Ok(Outcome::Archive(query)) => {
-                let Ok(stanzas) = archive::answer(&query, &InMemory(&self.kept));
+                let Ok(stanzas) = archive::answer(&query, &Part::live(&self.kept));
                 stanzas.iter().for_each(|stanza| self.write(&request.session.jid, stanza));
             }
             Ok(Outcome::Letters { first, letters }) => {
@@ -288,7 +291,7 @@ impl Stage {
                 letters.iter().for_each(|letter| self.deliver(letter));
             }
             Ok(Outcome::LookUp(lookup)) => {
-                let Ok(revisions) = archive::look_up(&lookup, &[InMemory(&self.kept)]);
+                let Ok(revisions) = archive::look_up(&lookup, &[Part::live(&self.kept)]);
                 self.judge(RoomRequest { revisions: Some(revisions), ..request });
             }
             Ok(Outcome::Consult(consultation)) => {

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use conclave_cluster::Shard;
 use conclave_cluster::shard::trash::TrashedRoom;
-use conclave_muc::archive::{Archived, room_archive};
+use conclave_muc::archive::{Archived, whole_archive};
 use conclave_raft::Pair;
 use conclave_xmpp::BareJid;
 use tracing::debug;
@@ -102,10 +102,10 @@ fn line((archive, owner): (&u64, &Owner)) -> String {
 pub(super) fn of_changes(archived: &[Archived]) -> Vec<Named> {
     let named = |change: &Archived| match change {
         Archived::Kept(kept) | Archived::Imported(kept) => {
-            Some((room_archive(kept.archive), Some(Owner::Room(kept.message.room.clone()))))
+            Some((whole_archive(kept.archive), Some(Owner::Room(kept.message.room.clone()))))
         }
         Archived::OfAccount(message) | Archived::ImportedOfAccount(message) => {
-            Some((message.archive, Some(Owner::Account(message.account.clone()))))
+            Some((whole_archive(message.archive), Some(Owner::Account(message.account.clone()))))
         }
         Archived::Ended { archive, .. } => Some((*archive, None)),
         Archived::Retracted(_) | Archived::WipedOfAccount { .. } | Archived::Trimmed { .. } | Archived::Event(_) => None,

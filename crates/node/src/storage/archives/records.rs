@@ -8,7 +8,7 @@ use conclave_cluster::wire::archive::{
     encode_trimmed,
 };
 use conclave_cluster::wire::events::encode_event;
-use conclave_muc::archive::{Archived, ArchivedMessage, Tombstone, room_archive};
+use conclave_muc::archive::{Archived, ArchivedMessage, Tombstone, live_part, room_archive, whole_archive};
 use conclave_muc::events::EVENTS_ARCHIVE;
 use conclave_xmpp::BareJid;
 use conclave_xmpp::archive::ArchiveRecord;
@@ -155,12 +155,14 @@ impl Wipe {
     pub fn concerns(&self, record: &Record) -> bool {
         match self {
             Wipe::Message(kept) => {
-                (room_archive(record.owner), record.index) == (kept.archive, kept.index)
-                    && kept.message.stanza_id == stanza_id(record)
+                // The header of an imported record has only a hash of its id.
+                let id = kept.stanza_id();
+                let has_id = || if record.part == 0 { id == stanza_id(record) } else { imported_part(id) == record.part };
+                (room_archive(record.owner), record.index) == (kept.archive, kept.index) && has_id()
             }
             Wipe::OfAccount { archive, of, .. } => (record.owner, record.index) == (*archive, *of),
-            Wipe::Room { archive, .. } if TOMBSTONES.contains(&record.owner) => record.id_hash == *archive,
-            Wipe::Room { archive, .. } => room_archive(record.owner) == *archive,
+            Wipe::Room { archive, .. } if TOMBSTONES.contains(&record.owner) => live_part(record.id_hash) == *archive,
+            Wipe::Room { archive, .. } => whole_archive(record.owner) == *archive,
             Wipe::Oldest(trim) if TOMBSTONES.contains(&record.owner) => {
                 record.id_hash == trim.archive && trim.ends_tombstone(record.owner, record.index)
             }

@@ -8,6 +8,8 @@ use conclave_cluster::wire::Undecodable;
 use conclave_cluster::wire::archive::{AccountRecord, CountedMessage, decode, decode_of_account, encode};
 use conclave_muc::archive::{ArchivedMessage, Extent, MessagePage, MessageSource, Retention, Wanted, feed_only_archive};
 use conclave_muc::effect::GroupchatMessage;
+use conclave_muc::trimming::PartEnds;
+use conclave_xmpp::archive::joined::{older_part, position_in};
 use conclave_xmpp::archive::{AccountMessage, ArchiveRecord};
 use conclave_xmpp::stamp::TIES_MAX;
 use conclave_xmpp::{BareJid, Fragment, Timestamp};
@@ -26,12 +28,14 @@ pub(super) struct Source<O> {
     pub archive: u64,
 }
 
+#[derive(Clone, Copy)]
 pub(super) struct Room<'a> {
     pub jid: &'a BareJid,
-    /// The log index up to which the room's limits have erased the archive, or 0.
-    pub trimmed: u64,
+    /// What the room's limits have erased.
+    pub trimmed: PartEnds,
 }
 
+#[derive(Clone, Copy)]
 pub(super) struct Account<'a>(pub &'a BareJid);
 
 /// Decodes the records of one kind of archive.
@@ -116,7 +120,7 @@ impl Decode for Source<Room<'_>> {
     }
 
     fn trimmed(&self) -> u64 {
-        self.owner.trimmed
+        if self.archive == older_part(self.archive) { self.owner.trimmed.older } else { self.owner.trimmed.live }
     }
 }
 
@@ -165,7 +169,7 @@ impl<O> Source<O> {
     }
 }
 
-impl<O> MessageSource for Source<O>
+impl<O: Copy> MessageSource for Source<O>
 where
     Self: Decode,
 {
@@ -197,10 +201,12 @@ where
         let (parts, mut found) = (ids.iter().copied().map(imported_part).collect(), BTreeMap::new());
         let note = |record: &Record| {
             let message = self.read(record).ok().filter(|message| ids.contains(&message.stanza_id()));
-            found.extend(message.map(|message| (message.stanza_id().to_owned(), record.index)));
+            found.extend(message.map(|message| (message.stanza_id().to_owned(), position_in(record.owner, record.index))));
             found.len() == ids.len()
         };
-        self.reader.find_imported(self.archive, &parts, note).map_err(Unreadable::File)?;
+
+        let owners = Vec::from_iter([self.archive].into_iter().chain(self.older().map(|older| older.archive)));
+        self.reader.find_imported(&owners, &parts, note).map_err(Unreadable::File)?;
         Ok(found)
     }
 
@@ -217,9 +223,18 @@ where
         Ok(Extent { after: Some(trimmed), count })
     }
 
+    fn older(&self) -> Option<Self> {
+        let archive = older_part(self.archive);
+        (self.reader.count(archive) > 0).then(|| Source { reader: self.reader.clone(), owner: self.owner, archive })
+    }
+
     fn has_hidden_start(&self) -> Result<bool, Unreadable> {
-        let owner = feed_only_archive(self.archive);
-        let query = RecordQuery { owner, before: Some((self.archive, 1)), max: 1, ..RecordQuery::default() };
-        Ok(!self.reader.page(&query).map_err(Unreadable::File)?.records.is_empty())
+        for owner in [feed_only_archive(self.archive), older_part(self.archive)] {
+            let query = RecordQuery { owner, before: Some((self.archive + 1, 0)), max: 1, ..RecordQuery::default() };
+            if !self.reader.page(&query).map_err(Unreadable::File)?.records.is_empty() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 }

@@ -85,7 +85,7 @@ async fn reply(archives: &Archives, selection: Selection) -> Result<String, Stan
         fetched: None,
         history: Vec::new(),
         retention: Retention::default(),
-        trimmed: 0,
+        trimmed: Default::default(),
         unread_since: None,
         asked: ArchiveRequest::Messages(Box::new(Selection { max: 10, ..selection })),
     };

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::io;
 
 use conclave_archive::{Archive, OwnerWipe, Record, imported_part};
-use conclave_muc::archive::both_archives;
+use conclave_muc::archive::{both_archives, older_part};
 
 use super::records::{TOMBSTONES, WIPES, Wipe};
 
@@ -82,8 +82,9 @@ pub(super) fn wipe(
     for wipe in wipes {
         match wipe {
             Wipe::Message(ref kept) => {
-                for owner in both_archives(kept.archive) {
-                    let message = archive.reader().find(owner, kept.index, 0)?;
+                let [shown, feed_only] = both_archives(kept.archive);
+                for (owner, part) in [(shown, 0), (shown, imported_part(&kept.message.stanza_id)), (feed_only, 0)] {
+                    let message = archive.reader().find(owner, kept.index, part)?;
                     records.extend(message.as_ref().filter(|record| wipe.concerns(record)).map(key_of));
                 }
             }
@@ -94,9 +95,13 @@ pub(super) fn wipe(
             }
             // A room's archive id (`room`) is the log index of its first message, so the range starts there.
             Wipe::Room { archive: room, index } => {
-                rooms.extend(both_archives(room).map(|owner| archive.begin_wipe(owner, room..=index)));
+                let owners = both_archives(room).into_iter().chain([older_part(room)]);
+                rooms.extend(owners.map(|owner| archive.begin_wipe(owner, room..=index)));
+
                 tombstones.load(archive, archive.segment_start(room))?;
-                ended_tombstones.extend(tombstones.by_room.remove(&room).unwrap_or_default());
+                for part in [room, older_part(room)] {
+                    ended_tombstones.extend(tombstones.by_room.remove(&part).unwrap_or_default());
+                }
             }
             Wipe::Oldest(trim) => {
                 rooms.extend(both_archives(trim.archive).map(|owner| archive.begin_wipe(owner, trim.messages.clone())));

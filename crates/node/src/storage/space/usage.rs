@@ -6,7 +6,7 @@ use std::path::Path;
 use std::{fs, io};
 
 use conclave_archive::usage_by_owner;
-use conclave_muc::archive::feed_only_archive;
+use conclave_muc::archive::{feed_only_archive, older_part};
 use conclave_muc::events::EVENTS_ARCHIVE;
 use conclave_raft::directory::Volume;
 use serde::Serialize;
@@ -118,7 +118,13 @@ fn by_owner(dir: &Path) -> io::Result<OwnerUsages> {
         for (archive, owner) in OwnerNames::read(&shard).owners {
             feed.bytes += usages.get(&feed_only_archive(archive)).map_or(0, |usage| usage.bytes);
 
-            let Some((messages, bytes)) = usages.get(&archive).map(|usage| (usage.records, usage.bytes)) else { continue };
+            let parts: Vec<_> = [archive, older_part(archive)].iter().filter_map(|part| usages.get(part)).collect();
+            if parts.is_empty() {
+                continue;
+            }
+
+            let messages = parts.iter().map(|usage| usage.records).sum();
+            let bytes = parts.iter().map(|usage| usage.bytes).sum();
             match owner {
                 Owner::Room(room) => rooms.push(RoomUsage { room: room.to_string(), messages, bytes }),
                 Owner::Account(account) => accounts.push(AccountUsage { account: account.to_string(), messages, bytes }),

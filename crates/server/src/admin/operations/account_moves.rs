@@ -22,7 +22,7 @@ use super::accounts::UserExport;
 use super::in_time;
 use super::room_moves::shortened;
 use crate::admin::room_actions::RETRY_PAUSE;
-use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Exported, Operation, Query, Reason};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Exported, Operation, Query};
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -34,7 +34,20 @@ pub struct ImportAccount {
     /// Whether the operator has named this account, so that it may return after a deletion.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_named: bool,
+    /// Whether an account that is in use stays as it is, and takes only messages.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub merge: Option<Merge>,
     pub dry_run: bool,
+}
+
+/// How the operator has asked for the merge of an account.
+#[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug)]
+#[serde(rename_all = "snake_case")]
+pub enum Merge {
+    /// With all others. The account must be known to be the file's.
+    Unnamed,
+    /// By its name, which says that the account is the file's.
+    Named,
 }
 
 /// How an account compared with its file before the request.
@@ -56,6 +69,9 @@ pub struct AccountImport {
     /// Whether the account comes from the trash, and so needs nothing of the file.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_from_trash: bool,
+    /// Whether a merge leaves the account as it is, although it differs.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_kept: bool,
 }
 
 /// What verifies the logins of an account.
@@ -98,6 +114,11 @@ struct Planned {
 /// The timeout for reading one account's file. The fullest account needs about a second, and a command waits for 30.
 const PLAN_TIME_MAX: Duration = Duration::from_secs(20);
 
+const KEPT: &str =
+    "the account differs from its file, and takes only its messages: no login, contacts, blocks, bookmarks or groups";
+
+const KEPT_UNSUSPENDED: &str = "the file suspends the account, but a merge does not; run `conclave user suspend`";
+
 const NOT_IN_DIRECTORY: &str = "the directory lacks the name, so the account is suspended. If its person returns, run \
     `conclave user source NAME ldap --subject ID` and `conclave user unsuspend`";
 
@@ -126,11 +147,8 @@ impl Query for FindUnusedImports {
         for name in self.names {
             let jid = node.accounts.account(&name)?;
             let Some(present) = node.accounts.get(&jid) else { continue };
-
-            match check_unused(node, &jid, &present).await {
-                Ok(()) => unused.push(name),
-                Err(AdminError { reason: Reason::Exists, .. }) => {}
-                Err(error) => return Err(error),
+            if is_unused(node, &jid, &present).await? {
+                unused.push(name);
             }
         }
         Ok(UnusedImports { names: unused })
@@ -150,7 +168,7 @@ impl Operation for ImportAccount {
             return Err(AccountError::Refused(AccountRefusal::Reserved(jid)).into());
         }
 
-        let is_named = self.is_named;
+        let (is_named, merge) = (self.is_named, self.merge);
         let Planned { mut account, full_name, plan, extraction } = self.plan(context, jid.clone(), present.clone()).await?;
         if let Some(present) = present.as_ref().filter(|present| present.trashed.is_some()) {
             return take_from_trash(context, &jid, present, extraction, dry_run).await;
@@ -171,6 +189,23 @@ impl Operation for ImportAccount {
 
         let is_renamed = full_name.is_some() && full_name != node.accounts.full_name(&jid);
         let differs = is_renamed || present.as_ref() != Some(&account) || pages(node, &jid).await? != plan.pages();
+        if let Some(present) = present.as_ref().filter(|_| differs && !replaces) {
+            let is_imported = present.is_imported && present.source == account.source;
+            let is_known = extraction.map_or(is_imported, |extraction| extraction.generation == present.generation);
+            let merges = merge.is_some_and(|merge| is_known || merge == Merge::Named);
+
+            if merges && (present.is_admin || !is_unused(node, &jid, present).await?) {
+                let suspension = (account.is_suspended && !present.is_suspended).then_some(KEPT_UNSUSPENDED);
+                let warnings = [KEPT].into_iter().chain(suspension).map(str::to_owned).collect();
+                return Ok(AccountImport {
+                    generation: Some(present.generation),
+                    warnings,
+                    is_kept: true,
+                    ..AccountImport::default()
+                });
+            }
+        }
+
         // The file's password may be that of another person with the same name.
         if differs && account.is_admin {
             let text = "the account is a console admin, which no file replaces; run `conclave user admin --revoke` first";
@@ -179,12 +214,9 @@ impl Operation for ImportAccount {
 
         let mut overwrites = false;
         if let Some(present) = present.as_ref().filter(|_| differs) {
-            match check_unused(node, &jid, present).await {
-                Err(AdminError { reason: Reason::Exists, .. }) if replaces => overwrites = true,
-                Err(AdminError { reason: Reason::Exists, text, .. }) if is_new_source => {
-                    return Err(AdminError::conflict(format!("{text}, and `conclave user source` changes only how it logs in")));
-                }
-                checked => checked?,
+            overwrites = !is_unused(node, &jid, present).await?;
+            if overwrites && !replaces {
+                return Err(refusal_of_used(present, is_new_source));
             }
         }
 
@@ -226,6 +258,7 @@ impl Operation for ImportAccount {
             warnings: warnings.iter().filter(|(applies, _)| *applies).map(|(_, text)| (*text).to_owned()).collect(),
             generation,
             is_from_trash: false,
+            is_kept: false,
         })
     }
 }
@@ -347,18 +380,19 @@ fn check_unbound_name(node: &Node, jid: &BareJid, source: &Source) -> Result<(),
     Ok(())
 }
 
-async fn check_unused(node: &Node, jid: &BareJid, present: &Account) -> Result<(), AdminError> {
+async fn is_unused(node: &Node, jid: &BareJid, present: &Account) -> Result<bool, AdminError> {
     let probe =
         ImportRequest { account: jid.clone(), generation: present.generation, replaces: false, can_wait: false, steps: None };
-    let why = if !present.is_imported {
-        "was created or has a new login here"
-    } else if with_retries(|| node.hub.import(&probe)).await? != Verdict::Done {
-        "is in use here"
-    } else {
-        return Ok(());
-    };
-    let text = format!("the account exists, differs from its file, and {why}; --replace-accounts overwrites it");
-    Err(AdminError::conflict(text))
+    Ok(present.is_imported && with_retries(|| node.hub.import(&probe)).await? == Verdict::Done)
+}
+
+fn refusal_of_used(present: &Account, is_new_source: bool) -> AdminError {
+    let why = if present.is_imported { "is in use here" } else { "was created or has a new login here" };
+    let source = if is_new_source { ", `conclave user source` changes only how it logs in" } else { "" };
+    AdminError::conflict(format!(
+        "the account exists, differs from its file, and {why}; --replace-accounts overwrites it{source}, and --merge=NAME adds \
+         only its messages"
+    ))
 }
 
 /// An import can wait only before it stores the login. Afterwards a client could log in, and find the account without its data.

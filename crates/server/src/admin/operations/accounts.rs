@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tracing::info;
 
+use super::account_moves::with_retries;
 use super::deletions::UserDel;
 use super::in_time;
 use super::suspensions::{AccountLine, UserLines};
@@ -211,6 +212,9 @@ pub struct UserExport {
     pub page: Option<String>,
 }
 
+/// A page is asked for again for this long. That outlasts a failover, and unreadable data still fails soon.
+const EXPORT_RETRIES_MAX: std::time::Duration = std::time::Duration::from_secs(10);
+
 impl Operation for UserExport {
     fn audit(&self) -> Audit {
         Audit::once(self.page.is_none(), format!("export the account {:?}", self.name))
@@ -234,7 +238,9 @@ impl Operation for UserExport {
         let cursor = cursor.filter(is_known).ok_or_else(invalid)?;
         let failed =
             || format!("cannot export {account}: its home is not responding, cannot read the data, or is too old; retry");
-        let page = in_time(async { node.hub.export(&account, cursor).await.ok_or_else(failed) }).await?;
+        let read = tokio::time::timeout(EXPORT_RETRIES_MAX, with_retries(|| node.hub.export(&account, cursor))).await;
+        let page = read.map_err(|_| AdminError::unavailable(failed()))??;
+
         // The empty pages of a deleted account, or those of the next account of its name, must not pass for its data.
         if generation_now().as_ref() != Some(&generation) {
             return Err(AdminError::absent(format!("{account} was deleted during the export")));

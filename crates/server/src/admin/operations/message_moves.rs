@@ -10,7 +10,7 @@ use conclave_xmpp::{BareJid, Feature};
 use serde::{Deserialize, Serialize};
 
 use super::account_moves::with_retries;
-use super::room_moves::parse;
+use super::room_moves::{PartEnd, parse};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation};
 
 #[derive(Serialize, Deserialize)]
@@ -32,6 +32,12 @@ pub enum DirectBatch {
         results: String,
         /// Whether this run has sent the account no batch before.
         is_first: bool,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_older: bool,
+    },
+    /// The stanza ids of messages that the account has already, and that the file retracts.
+    Retractions {
+        ids: Vec<String>,
     },
     Offline {
         messages: String,
@@ -46,6 +52,9 @@ pub struct DirectImport {
     pub last: String,
     pub last_time: u64,
     pub is_closed: bool,
+    /// The end of the archive's older part; null if there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub older: Option<PartEnd>,
     pub is_in_use: bool,
 }
 
@@ -53,6 +62,7 @@ impl Operation for ImportDirectMessages {
     fn audit(&self) -> Audit {
         let is_noted = match &self.batch {
             DirectBatch::None => false,
+            DirectBatch::Retractions { .. } => true,
             DirectBatch::Archive { is_first, .. } => *is_first,
             DirectBatch::Offline { messages } => !messages.is_empty(),
         };
@@ -75,11 +85,20 @@ impl Operation for ImportDirectMessages {
 
         let stored = ask(node, &request).await?;
         let is_stored = stored.is_some();
-        let ImportProgress { mark, is_in_use } = match stored {
+        let ImportProgress { mark, older, is_in_use } = match stored {
             Some(progress) => progress,
             None => ask(node, &MessageImport { batch: MessageBatch::None, ..request }).await?.ok_or_else(deleted)?,
         };
-        Ok(DirectImport { is_stored, last: mark.last.to_string(), last_time: mark.time.0, is_closed: mark.is_closed, is_in_use })
+
+        let older = (!older.last.is_empty()).then(|| PartEnd { last: older.last.to_string(), time: older.time.0 });
+        Ok(DirectImport {
+            is_stored,
+            last: mark.last.to_string(),
+            last_time: mark.time.0,
+            is_closed: mark.is_closed,
+            older,
+            is_in_use,
+        })
     }
 }
 
@@ -87,10 +106,12 @@ impl DirectBatch {
     fn parse(self, account: &BareJid) -> Result<MessageBatch, AdminError> {
         match self {
             DirectBatch::None => Ok(MessageBatch::None),
-            DirectBatch::Archive { after, results, .. } => {
-                let messages = parse(&results)?.into_iter().map(|result| ImportedMessage::of_result(account, result));
-                Ok(MessageBatch::Archive { after, messages: messages.collect::<Result<_, _>>().map_err(AdminError::invalid)? })
+            DirectBatch::Archive { after, results, is_older, .. } => {
+                let read = |result| ImportedMessage::of_result(account, result).map(|read| ImportedMessage { is_older, ..read });
+                let messages = parse(&results)?.into_iter().map(read).collect::<Result<_, _>>().map_err(AdminError::invalid)?;
+                Ok(MessageBatch::Archive { after, messages })
             }
+            DirectBatch::Retractions { ids } => Ok(MessageBatch::Retractions(ids)),
             DirectBatch::Offline { messages } => {
                 let mut offline = OfflineMessages::default();
                 for message in parse(&messages)? {

@@ -3,7 +3,8 @@
 use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_config::ServiceTerms;
 use conclave_muc::Context;
-use conclave_muc::moving::{ArchivePage, ImportMark, ImportPlan, LaterDecisions, RoomHead};
+use conclave_muc::archive::Retention;
+use conclave_muc::moving::{ArchivePage, ImportMark, ImportPlan, LIVE_MARK, LaterDecisions, OLDER_MARK, RoomHead};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::{Node, ticks};
 use conclave_xmpp::{BareJid, Condition, Element, Feature, Fragment, Timestamp, stanza_text};
@@ -20,8 +21,11 @@ use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Exported, Opera
 const REMARKS_MAX: usize = 200;
 const REMARK_CHARS_MAX: usize = 400;
 
-pub const ROOM_IN_USE: &str = "the room exists and is in use here. To add the file's messages, use `--merge`. To replace the room, \
+const ROOM_IN_USE: &str = "the room exists and is in use here. To add the file's messages, use `--merge`. To replace the room, \
     turn its `keeparchive` off and run `conclave room destroy`";
+
+const UNFINISHED: &str = "the room got a message before its import had ended, so it lacks the file's options and affiliations; give \
+    them with `conclave room set` and `conclave room affiliate`";
 
 /// What the cluster can take.
 #[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
@@ -36,8 +40,12 @@ pub struct ImportTerms {
     pub archive_days: u32,
     /// Messages before this time have expired, in milliseconds since 1970.
     pub archives_since: u64,
+    /// When the command asked for these terms.
+    #[serde(skip)]
+    pub asked_at: Timestamp,
+    /// Whether archives take older messages, and imported ones can be retracted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub has_trash: bool,
+    pub has_older_parts: bool,
     /// Whether the cluster takes personal archives and offline messages.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub takes_direct_messages: bool,
@@ -59,6 +67,34 @@ pub struct ImportRoom {
     /// Whether the file may undo later decisions.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub widens: bool,
+    /// Whether a room that exists stays as it is, and takes only messages.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub merges: bool,
+}
+
+/// The last imported message of a part of an archive.
+#[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug, Default)]
+pub struct PartEnd {
+    /// Its stanza id; empty before the first.
+    pub last: String,
+    /// In milliseconds since 1970.
+    pub time: u64,
+}
+
+/// What a room's own limits show.
+#[derive(Clone, Copy, Serialize, Deserialize, PartialEq, Eq, Debug)]
+pub struct RoomLimits {
+    /// In milliseconds since 1970.
+    pub since: u64,
+    pub messages_max: Option<u64>,
+}
+
+/// A room as an import finds it.
+struct PresentRoom {
+    head: RoomHead,
+    /// `None` if the room is in use.
+    live: Option<ImportMark>,
+    older: Option<ImportMark>,
 }
 
 #[derive(Clone, Copy, Serialize, Deserialize, PartialEq, Eq)]
@@ -73,7 +109,7 @@ pub enum ImportStep {
 }
 
 /// How a room compared with its file before the step.
-#[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
+#[derive(Serialize, Deserialize, PartialEq, Eq, Debug, Default)]
 pub struct RoomImport {
     pub is_new: bool,
     pub differs: bool,
@@ -81,6 +117,18 @@ pub struct RoomImport {
     /// The stanza id of the last imported message; empty before the first.
     pub last: String,
     pub last_time: u64,
+    /// Whether the room is in use, so that only the older part of its archive takes messages.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_closed: bool,
+    /// The end of that part; null if there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub older: Option<PartEnd>,
+    /// Null unless the room here limits the age or the number of its messages.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limits: Option<RoomLimits>,
+    /// Whether a merge leaves the room as it is.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_kept: bool,
     pub losses: Vec<String>,
     /// Why the room stays closed.
     pub dangers: Vec<String>,
@@ -93,13 +141,18 @@ pub struct RoomImport {
 }
 
 /// The fields of `ServiceRequest::Import`, with the results as XML.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize, Default)]
 #[serde(deny_unknown_fields)]
 pub struct ImportMessages {
     pub room: String,
     pub after: String,
     pub shows_jids: bool,
     pub results: String,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_older: bool,
+    /// The stanza ids of messages that the room has already, and that the file retracts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub retracted: Vec<String>,
 }
 
 /// Reads the head of a room, or a page of its archive.
@@ -142,7 +195,8 @@ impl Query for GetImportTerms {
             archive_bytes_left: (limits.archive_bytes_max > 0).then_some(left_here * nodes / replicas as u64),
             archive_days: service.archive_days,
             archives_since: service.archives_since(ticks::wall_clock()).unwrap_or_default().0,
-            has_trash: service.has(Feature::Trash),
+            asked_at: Timestamp::default(),
+            has_older_parts: service.has(Feature::OlderParts),
             takes_direct_messages: service.has(Feature::MessageImports),
             sources: Some(LoginSource::all_of(node)),
         })
@@ -151,7 +205,8 @@ impl Query for GetImportTerms {
 
 impl Operation for ImportRoom {
     fn audit(&self) -> Audit {
-        Audit::once_in_batch(self.step == ImportStep::Finish, format!("import the room {}", self.room))
+        let merged = if self.merges { ", or merge its messages" } else { "" };
+        Audit::once_in_batch(self.step == ImportStep::Finish, format!("import the room {}{merged}", self.room))
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomImport> {
@@ -162,19 +217,25 @@ impl Operation for ImportRoom {
         let file = RoomHead { time: self.time.map(Timestamp), ..file };
         let context = Context::outside_a_cluster(node.hub.service(), ticks::wall_clock());
 
-        // A merge needs to know what is wrong with the head of a room that is in use.
-        let present = read_imported(node, &room).await;
+        let present = read_room(node, &room).await?;
         let finished =
-            present.iter().flatten().map(|(head, _)| head).find(|head| ImportPlan::is_finished(head, &context)).cloned();
-        let (plan, context) = self.plan(node, file, finished.clone(), context).await?;
-        let present = present?;
+            present.as_ref().map(|present| present.head.clone()).filter(|head| ImportPlan::is_finished(head, &context));
+        match &present {
+            Some(present) if self.merges && (finished.is_some() || present.live.is_none()) => {
+                let dangers = Vec::from_iter(finished.is_none().then(|| UNFINISHED.to_owned()));
+                return Ok(RoomImport { is_kept: true, shows_jids: file.shows_jids(), dangers, ..present.progress(&context) });
+            }
+            Some(PresentRoom { live: None, .. }) => return Err(AdminError::conflict(ROOM_IN_USE)),
+            _ => {}
+        }
 
-        let requests = present.as_ref().map(|(head, _)| plan.requests(head)).unwrap_or_default();
+        let (plan, context) = self.plan(node, file, finished.clone(), context).await?;
+        let requests = present.as_ref().map(|present| plan.requests(&present.head)).unwrap_or_default();
         match (self.step, &present) {
             (ImportStep::Check, _) => {}
             (ImportStep::Begin, None) => create(node, &room, &plan).await?,
             (ImportStep::Finish, None) => return Err(NotDone::NoRoom.refusal(&room)),
-            (ImportStep::Begin, Some((head, _))) if ImportPlan::is_closed(head, &context) => {}
+            (ImportStep::Begin, Some(present)) if ImportPlan::is_closed(&present.head, &context) => {}
             // An earlier run has opened the room. The new messages may be meant for fewer readers, so its rules change first.
             (ImportStep::Begin | ImportStep::Finish, Some(_)) => {
                 for request in &requests {
@@ -191,18 +252,32 @@ impl Operation for ImportRoom {
 
         let has_been_here = finished.is_some() || self.time.is_some();
         let gains = if has_been_here { plan.gains(finished.as_ref()) } else { Vec::new() };
-        let (is_new, mark) = (present.is_none(), present.map(|(_, mark)| mark).unwrap_or_default());
         Ok(RoomImport {
-            is_new,
+            is_new: present.is_none(),
             differs: !requests.is_empty(),
             shows_jids: plan.shows_jids(),
-            last: mark.last.into(),
-            last_time: mark.time.0,
             losses: shortened(&plan.losses),
             dangers: shortened(&plan.dangers),
             held_back: shortened(&plan.held_back),
             gains: shortened(&gains),
+            ..present.as_ref().map(|present| present.progress(&context)).unwrap_or_default()
         })
+    }
+}
+
+impl PresentRoom {
+    /// The fields about the archive.
+    fn progress(&self, context: &Context) -> RoomImport {
+        let Retention { since, messages_max } = self.head.limits(context);
+        let live = self.live.clone().unwrap_or_default();
+        RoomImport {
+            last: live.last.into(),
+            last_time: live.time.0,
+            is_closed: self.live.is_none(),
+            older: self.older.as_ref().map(|older| PartEnd { last: older.last.to_string(), time: older.time.0 }),
+            limits: self.head.has_limits().then_some(RoomLimits { since: since.unwrap_or_default().0, messages_max }),
+            ..RoomImport::default()
+        }
     }
 }
 
@@ -238,10 +313,16 @@ impl Operation for ImportMessages {
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<RoomChanged> {
-        let ImportMessages { room, after, shows_jids, results } = self;
-        let request = ServiceRequest::Import { after, shows_jids, results: parse(&results)? };
+        let ImportMessages { room, after, shows_jids, results, is_older, retracted } = self;
         let room = context.node().domains().room(&room)?;
-        ask(context.node(), &room, &request).await?;
+
+        let results = parse(&results)?;
+        if !results.is_empty() {
+            ask(context.node(), &room, &ServiceRequest::Import { after, shows_jids, results, is_older }).await?;
+        }
+        for id in retracted {
+            ask(context.node(), &room, &ServiceRequest::ImportRetraction(id)).await?;
+        }
         Ok(RoomChanged::of(&room))
     }
 }
@@ -274,21 +355,25 @@ async fn ask(node: &Node, room: &BareJid, request: &ServiceRequest) -> Result<Ve
 async fn create(node: &Node, room: &BareJid, plan: &ImportPlan) -> Result<(), AdminError> {
     match ask(node, room, &plan.creation()).await {
         // A retry finds the room that the first attempt has created.
-        Err(AdminError { reason: Reason::Exists, .. }) => read_imported(node, room).await.map(drop),
+        Err(AdminError { reason: Reason::Exists, .. }) => match read_room(node, room).await? {
+            Some(PresentRoom { live: None, .. }) => Err(AdminError::conflict(ROOM_IN_USE)),
+            _ => Ok(()),
+        },
         created => created.map(drop),
     }
 }
 
-/// `None` if there is no such room. Refuses a room that is in use.
-async fn read_imported(node: &Node, room: &BareJid) -> Result<Option<(RoomHead, ImportMark)>, AdminError> {
+/// `None` if there is no such room.
+async fn read_room(node: &Node, room: &BareJid) -> Result<Option<PresentRoom>, AdminError> {
     let answer = match ask(node, room, &ServiceRequest::ReadHead).await {
         Err(AdminError { reason: Reason::Absent, .. }) => return Ok(None),
         answer => answer?,
     };
-    let mark = answer.first().and_then(ImportMark::read).ok_or_else(|| AdminError::conflict(ROOM_IN_USE))?;
+
+    let [live, older] = [LIVE_MARK, OLDER_MARK].map(|names| ImportMark::read(answer.first()?, names));
     let head =
         RoomHead::of(room.clone(), answer.into_iter().flat_map(Element::into_children)).map_err(AdminError::unavailable)?;
-    Ok(Some((head, mark)))
+    Ok(Some(PresentRoom { head, live, older }))
 }
 
 pub(super) fn parse(xml: &str) -> Result<Vec<Element>, AdminError> {

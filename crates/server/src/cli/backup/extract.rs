@@ -31,7 +31,7 @@ const LEFT_OUT: [&str; 3] = [
     "the other side of each subscription, if the account was deleted; its contacts must add it again",
 ];
 
-pub(super) fn run(file: &Path, folder: &Path, names: &[String], out: &mut impl Write) -> Result<(), CliError> {
+pub(super) fn run(file: &Path, folder: &Path, names: &[String], from_trash: bool, out: &mut impl Write) -> Result<(), CliError> {
     let unreadable = |error| refused(format!("{} {error}", name_of(file)));
     let unwritable = |cause| refused(format!("cannot write {}: {}", folder.display(), Need::Visit.explain(folder, &cause)));
     let backup = open(file)?;
@@ -60,7 +60,11 @@ pub(super) fn run(file: &Path, folder: &Path, names: &[String], out: &mut impl W
             return report.settle(Kind::Accounts, jid, write_account(account, folder, &disk, &report)).map(drop);
         }
 
-        let room = found.rooms.iter().find(|found| found.room.jid() == jid);
+        let room = found.rooms.iter().find(|found| found.room.jid() == jid && (found.is_trashed || !from_trash));
+        if room.is_none() && from_trash {
+            report.refuse(Kind::Rooms, jid, "the backup's trash has no such room".to_owned());
+            return Ok(());
+        }
         report.settle(Kind::Rooms, jid, write_room(room, time, folder, &disk, &report)).map(drop)
     });
     report.print(ended, out)

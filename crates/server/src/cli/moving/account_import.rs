@@ -12,7 +12,7 @@ use super::message_import::{Receiver, Receivers};
 use super::report::{Fate, Kind, Remark, Report};
 use super::{Failure, ask, in_parallel, progress};
 use crate::admin::call::CliError;
-use crate::admin::operations::account_moves::{AccountImport, ImportAccount, LoginSource};
+use crate::admin::operations::account_moves::{AccountImport, ImportAccount, LoginSource, Merge};
 use crate::admin::operations::room_moves::{ImportTerms, shortened};
 use crate::args::WhichNode;
 
@@ -21,6 +21,8 @@ use crate::args::WhichNode;
 pub(super) struct Choices<'a> {
     /// The names of `--replace-accounts`; none for all.
     pub replaced: Option<&'a [String]>,
+    /// The names of `--merge`.
+    pub merged: Option<&'a [String]>,
     pub source: Option<LoginSource>,
 }
 
@@ -30,6 +32,8 @@ pub(super) struct CheckedAccounts<'a> {
     report: &'a Report,
     terms: &'a ImportTerms,
     replaced: BTreeSet<BareJid>,
+    /// The accounts that `--merge` names; `None` without that flag.
+    merged: Option<BTreeSet<BareJid>>,
     source: Option<LoginSource>,
     /// Whether the operator has named the `replaced` accounts one by one.
     are_named: bool,
@@ -48,29 +52,31 @@ pub(super) fn check<'a>(
     node: &'a WhichNode,
     terms: &'a ImportTerms,
     survey: &'a Survey,
-    Choices { replaced, source }: Choices,
+    Choices { replaced, merged, source }: Choices,
     report: &'a Report,
 ) -> Result<CheckedAccounts<'a>, CliError> {
     let domain = terms.domain.as_str();
     let mut copies = BTreeMap::<Option<BareJid>, u64>::new();
     survey.names.iter().for_each(|name| *copies.entry(account(name, domain).ok()).or_default() += 1);
 
-    let named = |name: &String| {
+    let named = |flag: &str, name: &String| {
         let jid = account(&if name.contains('@') { name.clone() } else { format!("{name}@{domain}") }, domain).ok();
-        jid.filter(|jid| copies.contains_key(&Some(jid.clone()))).ok_or_else(|| {
-            CliError::Refused(format!("--replace-accounts names {name:?}, but no complete file holds that account"))
-        })
+        jid.filter(|jid| copies.contains_key(&Some(jid.clone())))
+            .ok_or_else(|| CliError::Refused(format!("{flag} names {name:?}, but no complete file holds that account")))
     };
     let are_named = replaced.is_some_and(|names| !names.is_empty());
     let replaced = match replaced {
         Some([]) => copies.keys().flatten().cloned().collect(),
-        names => names.into_iter().flatten().map(named).collect::<Result<_, _>>()?,
+        names => names.into_iter().flatten().map(|name| named("--replace-accounts", name)).collect::<Result<_, _>>()?,
     };
+    let merged = merged.map(|names| names.iter().map(|name| named("--merge", name)).collect()).transpose()?;
+
     let checked = CheckedAccounts {
         node,
         report,
         terms,
         replaced,
+        merged,
         source,
         are_named,
         files: &survey.files,
@@ -147,9 +153,9 @@ impl CheckedAccounts<'_> {
     }
 
     fn check(&self, jid: BareJid, user: &User) -> Result<(), Failure> {
-        let AccountImport { is_new, differs, mechanisms, losses, omissions, warnings, generation, is_from_trash } =
+        let AccountImport { is_new, differs, mechanisms, losses, omissions, warnings, generation, is_from_trash, is_kept } =
             self.send(user, true)?;
-        self.accepted.locked().insert(jid.clone());
+        self.accepted.locked().extend((!is_kept).then(|| jid.clone()));
         if !is_from_trash {
             self.note_messages(jid, user, generation);
         }
@@ -189,9 +195,12 @@ impl CheckedAccounts<'_> {
 
     fn send(&self, user: &User, dry_run: bool) -> Result<AccountImport, Failure> {
         let xml = user.xml(self.source)?;
-        let replaces = BareJid::parse(&user.name).is_ok_and(|jid| jid.spellings().any(|jid| self.replaced.contains(&jid)));
-        let request =
-            ImportAccount { name: user.name.clone(), user: xml, replaces, is_named: replaces && self.are_named, dry_run };
+        let jid = account(&user.name, &self.terms.domain).map_err(|why| why.to_string())?;
+        let replaces = self.replaced.contains(&jid);
+        let merge = self.merged.as_ref().map(|named| if named.contains(&jid) { Merge::Named } else { Merge::Unnamed });
+
+        let is_named = replaces && self.are_named;
+        let request = ImportAccount { name: user.name.clone(), user: xml, replaces, is_named, merge, dry_run };
         ask(self.node, &request)
     }
 

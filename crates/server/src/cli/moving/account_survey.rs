@@ -139,7 +139,7 @@ fn read(file: &AccountFile, report: &Report) -> Result<Contents, String> {
 }
 
 /// ejabberd names the file of a host like `20260131-140509_example_org.xml`.
-fn is_from_ejabberd(path: &Path) -> bool {
+pub(super) fn is_from_ejabberd(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     name.replace(|character: char| character.is_ascii_digit(), "0").starts_with("00000000-000000_")
 }

@@ -1,7 +1,7 @@
 //! `conclave export`.
 
 use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use conclave_accounts::features::export::{ExportCursor, ExportPage};
@@ -91,11 +91,11 @@ fn persistent_rooms(node: &WhichNode, report: &Report) -> Result<Vec<String>, Cl
 }
 
 fn note_groups_and_bans(node: &WhichNode, report: &Report) -> Result<(), CliError> {
-    for group in empty_if_unknown(listing::all(node, |after| GroupList { account: None, after }))? {
+    for group in listing::all(node, |after| GroupList { account: None, after })? {
         report.note(Remark::Loss, group.name, "groups, and the contacts, bookmarks and room memberships that they give");
     }
 
-    for ban in empty_if_unknown(ban::all(node))? {
+    for ban in ban::all(node)? {
         report.note(Remark::Loss, ban.jid, "bans of remote addresses; `conclave ban list` shows them");
     }
     Ok(())
@@ -103,20 +103,12 @@ fn note_groups_and_bans(node: &WhichNode, report: &Report) -> Result<(), CliErro
 
 fn note_join_requests(node: &WhichNode, rooms: &[String], report: &Report) -> Result<(), CliError> {
     in_parallel(rooms.iter(), |room| {
-        let waiting = empty_if_unknown(listing::all(node, |after| RoomRequests { room: room.clone(), after }))?;
+        let waiting = listing::all(node, |after| RoomRequests { room: room.clone(), after })?;
         if !waiting.is_empty() {
             report.note(Remark::Loss, room, "requests to join; `conclave room requests` shows them");
         }
         Ok(())
     })
-}
-
-/// An older node does not know the request, and has nothing of that kind.
-fn empty_if_unknown<T>(listed: Result<Vec<T>, CliError>) -> Result<Vec<T>, CliError> {
-    match listed {
-        Err(CliError::Refused(_)) => Ok(Vec::new()),
-        listed => listed,
-    }
 }
 
 fn export_accounts(asked: &ExportArgs, terms: &ImportTerms, disk: &NodeDisk, report: &Report) -> Result<(), CliError> {
@@ -176,21 +168,15 @@ fn export_rooms(asked: &ExportArgs, disk: &NodeDisk, report: &Report) -> Result<
 }
 
 fn export_room(asked: &ExportArgs, disk: &NodeDisk, room: &str) -> Result<u64, Failure> {
-    let head = read_head(&asked.node, &BareJid::from_stored(room))?;
-    write_room(&asked.node, &head, &asked.folder, disk)
+    let room = BareJid::from_stored(room);
+    let head = read_page(&asked.node, &room, None)?.results;
+    let head = RoomHead::of(room, head.into_iter().flat_map(Element::into_children))?;
+
+    room_file::write(&asked.folder, &head, disk, |after| read_page(&asked.node, &head.jid, Some(after.unwrap_or_default())))
 }
 
-pub(super) fn read_head(node: &WhichNode, room: &BareJid) -> Result<RoomHead, Failure> {
-    let head = read_page(node, room, None)?.results;
-    Ok(RoomHead::of(room.clone(), head.into_iter().flat_map(Element::into_children))?)
-}
-
-/// Writes `head` and the room's present archive. Returns the number of messages.
-pub(super) fn write_room(node: &WhichNode, head: &RoomHead, folder: &Path, disk: &NodeDisk) -> Result<u64, Failure> {
-    room_file::write(folder, head, disk, |after| read_page(node, &head.jid, Some(after.unwrap_or_default())))
-}
-
-fn read_page(node: &WhichNode, room: &BareJid, page: Option<String>) -> Result<ArchivePage, Failure> {
+/// See [`ExportRoom::page`].
+pub(super) fn read_page(node: &WhichNode, room: &BareJid, page: Option<String>) -> Result<ArchivePage, Failure> {
     let Exported { xml, next } = ask(node, &ExportRoom { room: room.to_string(), page })?;
     Ok(ArchivePage { results: stanza_text::elements(xml.as_bytes()).map_err(|fault| fault.0)?, next })
 }

@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 
 use super::account_import::Choices;
-use super::account_survey::{Survey, survey};
+use super::account_survey::{Survey, is_from_ejabberd, survey};
 use super::fetch::{self, FetchArgs};
 use super::folder::{ACCOUNTS, ROOMS, files_in, unlisted};
 use super::report::{Remark, Report};
-use super::room_merge::{RoomFiles, RoomMerger};
+use super::room_import::RoomChoices;
 use super::{account_import, group_import, message_import, missing_accounts, room_import, sources, terms};
 use crate::admin::call::CliError;
 use crate::admin::operations::account_moves::LoginSource;
@@ -42,10 +42,10 @@ pub struct ImportArgs {
     /// token, the passwords of the files are dropped
     #[arg(long, value_name = "SOURCE")]
     source: Option<LoginSource>,
-    /// Also give rooms that are in use here the older messages of their files. Each is closed, destroyed, and imported
-    /// with all messages. It keeps its options and affiliations, so its present readers can read the older messages
-    #[arg(long)]
-    merge: bool,
+    /// Give rooms that exist and accounts that are in use the messages that they lack, and change nothing else of them. A room's
+    /// present readers can then read these messages. With =NAME,NAME also those accounts that were created or have a new login here
+    #[arg(long, value_name = "NAMES", num_args = 0..=1, require_equals = true, value_delimiter = ',')]
+    merge: Option<Vec<String>>,
     /// Also lift bans, open rooms, and give rights to the names of deleted accounts, where the files say so
     #[arg(long)]
     widen: bool,
@@ -92,24 +92,33 @@ fn import(asked: &ImportArgs, folder: &Path, report: &Report) -> Result<(), CliE
         )));
     }
 
+    // It may have the only copy of a room's messages.
+    if folder.join("merging").exists() {
+        let text = "holds an interrupted merge of an earlier release; finish it with that release, or import its folder `union`";
+        return Err(CliError::Refused(format!("{} {text}", folder.join("merging").display())));
+    }
+
     let node = &asked.node;
     let terms = terms(node)?;
+    let merges = asked.merge.is_some();
+    if merges && !terms.has_older_parts {
+        let text = "--merge needs a higher feature level; upgrade all nodes to this version, then run `conclave cluster upgrade`";
+        return Err(CliError::Refused(text.to_owned()));
+    }
+
     let survey = survey(&account_files, report)?;
     if let Some(sources) = &terms.sources {
         sources::check_choice(asked.source, sources, survey.traits.lacks_source)?;
     }
     note_missing_data(&folder.join(ACCOUNTS), &survey, account_files.is_empty(), report);
 
-    let choices = Choices { replaced: asked.replace_accounts.as_deref(), source: asked.source };
+    let choices = Choices { replaced: asked.replace_accounts.as_deref(), merged: asked.merge.as_deref(), source: asked.source };
     let missing = missing_accounts::check(node, &terms, &survey, asked.suspend_missing, report)?;
     let accounts = account_import::check(node, &terms, &survey, choices, report)?;
     let groups = group_import::check(node, &terms, &survey.groups, &accounts.accepted(), report)?;
-    let messages = message_import::check(node, &terms, &survey, &accounts.receivers(), report)?;
+    let messages = message_import::check(node, &terms, &survey, &accounts.receivers(), merges, report)?;
 
-    let merger = RoomMerger::new(node, &terms, folder, asked.widen, report)?;
-    let RoomFiles { merges, others } =
-        if asked.merge { merger.check(room_files)? } else { RoomFiles { merges: Vec::new(), others: room_files } };
-    let rooms = room_import::check(node, &terms, &others, asked.widen, report)?;
+    let rooms = room_import::check(node, &terms, &room_files, RoomChoices { widens: asked.widen, merges }, report)?;
     rooms.note_gains();
     rooms.check_space(&terms, messages.bytes())?;
 
@@ -118,7 +127,6 @@ fn import(asked: &ImportArgs, folder: &Path, report: &Report) -> Result<(), CliE
         accounts.count();
         groups.count();
         messages.count();
-        merger.count(&merges)?;
         rooms.count();
     }
     accounts.check_mechanisms()?;
@@ -127,7 +135,6 @@ fn import(asked: &ImportArgs, folder: &Path, report: &Report) -> Result<(), CliE
         return Ok(());
     }
 
-    merger.merge(&merges)?;
     let imported = missing.suspend().and_then(|()| accounts.import()).and_then(|()| groups.import(&accounts.accepted()));
     let imported = imported.and_then(|()| messages.import(&accounts.receivers())).and_then(|()| rooms.import());
     imported.map_err(|cause| CliError::Refused(format!("{cause}\nThe import has stopped. Run it again to continue")))
@@ -135,14 +142,16 @@ fn import(asked: &ImportArgs, folder: &Path, report: &Report) -> Result<(), CliE
 
 /// Names what an exporter has left out without a word.
 fn note_missing_data(dir: &Path, survey: &Survey, is_empty: bool, report: &Report) {
-    let text = if is_empty && dir.is_dir() {
-        "the folder has no account. prosody-migrator writes none that logs in by LDAP; export with the module of `conclave import \
-         prosody-module`"
+    if is_empty && dir.is_dir() {
+        let text = "the folder has no account. prosody-migrator writes none that logs in by LDAP; export with the module of \
+                    `conclave import prosody-module`";
+        report.note(Remark::Loss, dir.display(), text);
     } else if survey.traits.lacks_source && !survey.traits.has_archive {
-        "no file has a personal archive, so direct messages stay behind. ejabberd exports none, and no PEP nodes or shared \
-         rosters. prosody-migrator leaves out blocklists too; see `conclave import prosody-module`"
-    } else {
-        return;
-    };
-    report.note(Remark::Loss, dir.display(), text);
+        let text = "no file has a personal archive, so direct messages stay behind. ejabberd exports none, and no PEP nodes or \
+                    shared rosters. prosody-migrator leaves out blocklists too; see `conclave import prosody-module`";
+
+        // Other servers export the archives that they have.
+        let is_ejabberd = survey.files.iter().any(|file| is_from_ejabberd(&file.path));
+        report.note(if is_ejabberd { Remark::Loss } else { Remark::Warning }, dir.display(), text);
+    }
 }

@@ -4,14 +4,13 @@
 mod check;
 mod send;
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Mutex;
 
-use conclave_accounts::features::import::archive::ImportedMessage;
 use conclave_node::locks::Locked;
 use conclave_node::ticks;
-use conclave_xmpp::{BareJid, Element, Timestamp};
+use conclave_xmpp::{BareJid, Timestamp};
 use indicatif::ProgressBar;
 
 use self::check::{MailboxCheck, NewMessages};
@@ -19,7 +18,6 @@ use self::send::MailboxSender;
 use super::account_file::{AccountFile, FileMessage, read_messages};
 use super::account_survey::Survey;
 use super::report::{Fate, Kind, Report};
-use super::room_import::CLOCK_ERROR_MS_MAX;
 use super::{Failure, ask, in_parallel, progress};
 use crate::admin::call::CliError;
 use crate::admin::operations::message_moves::{DirectBatch, DirectImport, ImportDirectMessages};
@@ -44,6 +42,8 @@ pub(super) struct CheckedMessages<'a> {
     terms: &'a ImportTerms,
     report: &'a Report,
     files: &'a [AccountFile],
+    /// Whether the operator lets accounts that are in use take older messages.
+    merges: bool,
     /// Both passes judge stamps by this time, so that they choose the same messages.
     now: Timestamp,
     /// By the name of the account.
@@ -67,10 +67,11 @@ pub(super) fn check<'a>(
     terms: &'a ImportTerms,
     survey: &'a Survey,
     receivers: &Receivers,
+    merges: bool,
     report: &'a Report,
 ) -> Result<CheckedMessages<'a>, CliError> {
     let files = if receivers.is_empty() { &[] } else { &survey.message_files[..] };
-    let checked = CheckedMessages { node, terms, report, files, now: ticks::wall_clock(), new: Mutex::default() };
+    let checked = CheckedMessages { node, terms, report, files, merges, now: ticks::wall_clock(), new: Mutex::default() };
 
     let bar = progress::bar("checking direct messages", survey.traits.messages);
     checked
@@ -81,20 +82,21 @@ pub(super) fn check<'a>(
 impl CheckedMessages<'_> {
     /// About what the archives will store.
     pub fn bytes(&self) -> u64 {
-        self.new.locked().values().map(|new| new.bytes).sum()
+        self.new.locked().values().map(|new| new.archive.bytes).sum()
     }
 
     /// Counts what [`CheckedMessages::import`] would do.
     pub fn count(&self) {
         for new in self.new.locked().values() {
-            self.report.count(Kind::DirectMessages, Fate::New, new.archived);
+            self.report.count(Kind::DirectMessages, Fate::New, new.archive.count);
+            self.report.count(Kind::DirectMessages, Fate::Retracted, new.archive.retracted_count());
             self.report.count(Kind::OfflineMessages, Fate::Written, new.offline);
         }
     }
 
     pub fn import(&self, receivers: &Receivers) -> Result<(), CliError> {
         let new = std::mem::take(&mut *self.new.locked());
-        let bar = progress::bar("importing direct messages", new.values().map(|new| new.archived + new.offline).sum());
+        let bar = progress::bar("importing direct messages", new.values().map(|new| new.archive.count + new.offline).sum());
         if !new.is_empty() {
             let begin = |name: &str| Some(MailboxSender::begin(self, receivers.get(name)?, new.get(name)?, &bar));
             self.pass(None, |name| Ok(begin(name)))?;
@@ -133,18 +135,6 @@ impl CheckedMessages<'_> {
     fn ask(&self, receiver: &Receiver, batch: DirectBatch) -> Result<DirectImport, Failure> {
         let Some(generation) = receiver.generation else { return Ok(DirectImport::default()) };
         ask(self.node, &ImportDirectMessages { name: receiver.jid.to_string(), generation, batch })
-    }
-
-    /// `ids` has those of the account's earlier results.
-    fn read_result(&self, account: &BareJid, result: Element, ids: &mut HashSet<Box<str>>) -> Result<ImportedMessage, String> {
-        let imported = ImportedMessage::of_result(account, result)?;
-        // Times never go back in an archive, so all later messages would lose theirs.
-        if imported.message.time > self.now.plus(CLOCK_ERROR_MS_MAX) {
-            return Err("the time of a message is in the future".to_owned());
-        }
-
-        let is_new = ids.insert(Box::from(&*imported.id));
-        is_new.then_some(imported).ok_or_else(|| "an earlier message has the same id".to_owned())
     }
 }
 

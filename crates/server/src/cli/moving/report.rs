@@ -46,6 +46,7 @@ pub(in crate::cli) enum Fate {
     Changed,
     Unchanged,
     Suspended,
+    Retracted,
     Skipped,
     Refused,
 }

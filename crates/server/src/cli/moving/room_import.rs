@@ -1,41 +1,46 @@
 //! Imports the files of rooms. Each is read twice: to check it whole, and to send it.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
-use conclave_muc::moving::{BATCH_MESSAGES_MAX, ImportedMessage, RoomHead};
+use conclave_muc::moving::{ImportedMessage, RoomHead};
 use conclave_node::locks::Locked;
-use conclave_node::ticks;
-use conclave_xmpp::{BareJid, Element, Timestamp, ns};
+use conclave_xmpp::BareJid;
+use conclave_xmpp::archive::file_retractions::is_wiped;
 use indicatif::ProgressBar;
 
+use super::archive_import::{ArchiveCheck, ArchivePlan, ArchiveSender, Batch, Checked, Destination, PresentArchive};
+use super::export::read_page;
 use super::report::{Fate, Kind, Remark, Report};
 use super::room_file::RoomReader;
 use super::{Failure, ask, in_parallel, progress};
 use crate::admin::IMPORT_BYTES_MAX;
 use crate::admin::call::CliError;
-use crate::admin::operations::room_moves::{ImportMessages, ImportRoom, ImportStep, ImportTerms, RoomImport};
+use crate::admin::operations::room_moves::{ImportMessages, ImportRoom, ImportStep, ImportTerms, PartEnd, RoomImport};
 use crate::args::WhichNode;
-
-/// A batch is sent when it has this size. The nodes parse a batch as a whole, into several times its size.
-pub(super) const BATCH_BYTES: usize = 48 * 1024;
-
-/// About what the archive stores for a message besides its content: ids, addresses, the record's header and its index row.
-pub(super) const RECORD_BYTES: u64 = 256;
-
-/// A message's time counts as wrong if it is off by more than this. Less can come from a wrong time zone.
-pub(super) const CLOCK_ERROR_MS_MAX: u64 = 24 * 60 * 60 * 1000;
 
 const HELD_BACK: &str = "what would undo a later decision. The rest of the room is imported; --widen imports this too";
 
 const WIDENED: &str = "--widen undoes these later decisions";
 
+const MERGED: &str = "the room keeps its options and affiliations, so its present readers can read the added messages too";
+
+const WITHOUT_SENDERS: &str =
+    "messages do not name the account of their sender, so no purge finds them; moderators can retract each";
+
+/// What the operator has chosen for the rooms.
+#[derive(Clone, Copy)]
+pub(super) struct RoomChoices {
+    pub widens: bool,
+    pub merges: bool,
+}
+
 /// The rooms that have passed the check.
 pub(super) struct CheckedRooms<'a> {
     node: &'a WhichNode,
     report: &'a Report,
-    widens: bool,
+    choices: RoomChoices,
     rooms: Vec<CheckedRoom<'a>>,
 }
 
@@ -44,19 +49,16 @@ struct CheckedRoom<'a> {
     jid: BareJid,
     fate: Fate,
     gains: Vec<String>,
-    /// The stanza id of the last message that the room had.
-    last: String,
-    messages: NewMessages,
+    messages: ArchivePlan,
 }
 
-/// Which messages of a file the room lacks. Positions count the results of the file from 0.
-#[derive(Default)]
-struct NewMessages {
-    first: u64,
-    /// Positions of the refused and duplicate messages to skip, ascending.
-    except: Vec<u64>,
-    count: u64,
-    bytes: u64,
+/// Takes the batches of one room.
+struct RoomDestination<'a> {
+    node: &'a WhichNode,
+    report: &'a Report,
+    bar: &'a ProgressBar,
+    room: &'a BareJid,
+    shows_jids: bool,
 }
 
 /// Fails if the rooms together exceed `rooms_max`.
@@ -64,7 +66,7 @@ pub(super) fn check<'a>(
     node: &'a WhichNode,
     terms: &ImportTerms,
     files: &'a [PathBuf],
-    widens: bool,
+    choices: RoomChoices,
     report: &'a Report,
 ) -> Result<CheckedRooms<'a>, CliError> {
     let (bar, by_jid) = (progress::bar("checking rooms", files.len() as u64), Mutex::new(BTreeMap::<_, Vec<_>>::new()));
@@ -73,7 +75,7 @@ pub(super) fn check<'a>(
         let Some((mut head, reader)) = report.settle(Kind::Rooms, path.display(), opened)? else { return Ok(()) };
         head.jid = head.jid.spelt_like(terms.room_domains()).to_bare();
         let name = format!("{} ({})", head.jid, path.display());
-        let checked = report.settle(Kind::Rooms, name, check_room(node, terms, (path, &head, reader), widens, report))?;
+        let checked = report.settle(Kind::Rooms, name, check_room(node, terms, (path, &head, reader), choices, report))?;
         by_jid.locked().entry(head.jid).or_default().extend(checked);
         Ok(())
     })?;
@@ -85,10 +87,10 @@ pub(super) fn check<'a>(
     let rooms: Vec<_> = single.into_iter().flatten().collect();
     let new = rooms.iter().filter(|room| room.fate == Fate::New).count() as u64;
     check_limit("rooms_max", new, terms.rooms_left)?;
-    Ok(CheckedRooms { node, report, widens, rooms })
+    Ok(CheckedRooms { node, report, choices, rooms })
 }
 
-pub(super) fn check_limit(setting: &str, needed: u64, left: u64) -> Result<(), CliError> {
+fn check_limit(setting: &str, needed: u64, left: u64) -> Result<(), CliError> {
     match needed.saturating_sub(left) {
         0 => Ok(()),
         excess => Err(CliError::Refused(format!(
@@ -101,123 +103,104 @@ fn check_room<'a>(
     node: &WhichNode,
     terms: &ImportTerms,
     (path, head, reader): (&'a Path, &RoomHead, RoomReader),
-    widens: bool,
+    choices: RoomChoices,
     report: &Report,
 ) -> Result<CheckedRoom<'a>, Failure> {
     if terms.room_domains().all(|ours| ours != head.jid.domain()) {
         let domains = Vec::from_iter(terms.room_domains()).join(" and ");
         return Err(format!("the rooms of this cluster are at {domains}, and domains cannot be renamed").into());
     }
-    let present = take_step(node, head, ImportStep::Check, widens)?;
-    if reader.is_empty() && !head.has_archiving_field() {
+    let present = take_step(node, head, ImportStep::Check, choices)?;
+    if !present.is_kept && reader.is_empty() && !head.has_archiving_field() {
         let text = "the file does not say whether the room had an archive, and it gets one here; `conclave room set ROOM \
                     enablearchiving=0` turns it off";
         report.note(Remark::Warning, &head.jid, text);
     }
 
-    if head.has_limits() {
+    if !present.is_kept && head.has_limits() {
         let text = "`archivedays` or `archivemessages` hides the room's older messages, and erases them after `undo_hours`; set \
                     both to 0 to keep them";
         report.note(Remark::Warning, &head.jid, text);
     }
 
-    let messages = check_messages(&head.jid, reader, &present, terms, report)?;
+    let archive = read_archive(node, &head.jid, &present, !reader.is_empty())?;
+    let check = ArchiveCheck::new(head.jid.to_string(), Kind::Messages, archive, terms, report);
+    let messages = check_messages(&head.jid, reader, check, report)?;
+    if present.is_kept && messages.count > 0 {
+        report.note(Remark::Warning, &head.jid, MERGED);
+    }
+
     present.losses.iter().for_each(|loss| report.note(Remark::Omission, &head.jid, loss));
     for danger in &present.dangers {
         report.note(Remark::Refusal, &head.jid, format!("{danger}. The room stays hidden and members-only"));
     }
     for held in &present.held_back {
-        let (remark, text) = if widens { (Remark::Warning, WIDENED) } else { (Remark::Refusal, HELD_BACK) };
+        let (remark, text) = if choices.widens { (Remark::Warning, WIDENED) } else { (Remark::Refusal, HELD_BACK) };
         report.note(remark, format!("{}: {held}", head.jid), text);
     }
 
     let fate = match present {
         RoomImport { is_new: true, .. } => Fate::New,
-        RoomImport { differs: false, .. } if messages.count == 0 => Fate::Unchanged,
+        RoomImport { differs: false, .. } if messages.is_empty() => Fate::Unchanged,
         _ => Fate::Changed,
     };
-    Ok(CheckedRoom { path, jid: head.jid.clone(), fate, gains: present.gains, last: present.last, messages })
+    Ok(CheckedRoom { path, jid: head.jid.clone(), fate, gains: present.gains, messages })
 }
 
-/// The new messages follow the room's last one. If the file no longer has that, they are the ones after its time.
+/// Reads the room's messages only if that `is_needed`.
+fn read_archive(node: &WhichNode, room: &BareJid, present: &RoomImport, is_needed: bool) -> Result<PresentArchive, Failure> {
+    let mut archive = PresentArchive::default();
+    archive.live = (!present.is_closed).then(|| PartEnd { last: present.last.clone(), time: present.last_time });
+    archive.older = present.older.clone().unwrap_or_default();
+    archive.merges = present.is_kept;
+    archive.limits = present.limits;
+
+    let mut next = (is_needed && !present.is_new).then(String::new);
+    while next.is_some() {
+        let page = read_page(node, room, next)?;
+        page.results.into_iter().for_each(|result| archive.add(result));
+        next = page.next;
+    }
+    Ok(archive)
+}
+
 fn check_messages(
     room: &BareJid,
     mut reader: RoomReader,
-    present: &RoomImport,
-    terms: &ImportTerms,
+    mut check: ArchiveCheck,
     report: &Report,
-) -> Result<NewMessages, String> {
-    let (mut new, mut ids, mut time, mut expired) = (NewMessages::default(), HashSet::new(), 0, 0);
-    let mut is_after_last = present.last.is_empty();
-    for at in 0.. {
-        let Some(result) = reader.next_result()? else { break };
-        let message = match check_message(room, &result, &mut ids) {
-            Ok(ImportedMessage { message, .. }) => message,
-            Err(why) => {
-                let place = reader.here(format!("id {:.64}", result.attribute("id").unwrap_or_default()));
-                report.refuse(Kind::Messages, format!("{room}, {place}"), why);
-                report.note(
-                    Remark::Warning,
-                    room,
-                    "a run adds messages only at the end of an archive; correct the refused ones before the first import",
-                );
-                new.except.push(at);
-                continue;
-            }
-        };
+) -> Result<ArchivePlan, String> {
+    let mut without_senders = 0;
+    while let Some(result) = reader.next_result()? {
+        let read = ImportedMessage::of_result(room, &result, false).map_err(|why| why.to_string());
+        let lacks_sender = read.as_ref().is_ok_and(|read| read.message.nick.is_some() && read.sender.is_none());
+
+        let read = read.map(|read| Checked { time: read.message.time, content_bytes: read.message.content.as_str().len() });
+        if let Err(why) = check.add(&result, read) {
+            let place = reader.here(format!("id {:.64}", result.attribute("id").unwrap_or_default()));
+            report.refuse(Kind::Messages, format!("{room}, {place}"), why);
+
+            let text = "a later run cannot put a message between others; correct the refused ones before the first import";
+            report.note(Remark::Warning, room, text);
+            continue;
+        }
+
+        without_senders += u64::from(lacks_sender && !is_wiped(&result));
         report.links.count(&result);
         ImportedMessage::losses(&result).into_iter().for_each(|loss| report.note(Remark::Omission, room, loss));
-        if message.time.0 + CLOCK_ERROR_MS_MAX < time {
-            let text = "messages follow one whose time is over a day later, and get that time; correct it if it is wrong";
-            report.note(Remark::Warning, format!("{room}: {}", Timestamp(time)), text);
-        }
-        time = message.time.0.max(time);
-        let is_last = message.stanza_id == present.last;
-        if is_last || time < terms.archives_since || (!is_after_last && time <= present.last_time) {
-            new = NewMessages { first: at + 1, ..NewMessages::default() };
-        } else {
-            new.count += 1;
-            new.bytes += RECORD_BYTES + message.content.as_str().len() as u64;
-        }
-        is_after_last |= is_last;
-        expired += u64::from(time < terms.archives_since);
     }
-    report.count(Kind::Messages, Fate::Skipped, expired);
-    report.count(Kind::Messages, Fate::Unchanged, ids.len() as u64 - expired - new.count);
-    if expired > 0 {
-        report.note(Remark::Loss, format!("{room}: {expired}"), expiry_loss(terms));
+
+    let plan = check.finish();
+    if without_senders > 0 && plan.count > 0 {
+        report.note(Remark::Warning, format!("{room}: {without_senders}"), WITHOUT_SENDERS);
     }
-    if !is_after_last {
-        report.note(
-            Remark::Warning,
-            room,
-            "the file lacks the last message of the earlier import; only messages with a later time are added",
-        );
-    }
-    Ok(new)
+    Ok(plan)
 }
 
-pub(super) fn expiry_loss(terms: &ImportTerms) -> String {
-    format!(
-        "messages older than {} days, which no later run adds. To keep them, raise `archive_days` before the first \
-         import; 0 keeps all",
-        terms.archive_days
-    )
-}
-
-pub(super) fn check_message(room: &BareJid, result: &Element, ids: &mut HashSet<Box<str>>) -> Result<ImportedMessage, String> {
-    let imported = ImportedMessage::of_result(room, result, false).map_err(|why| why.to_string())?;
-    // Times never go back in an archive, so all later messages would lose theirs.
-    if imported.message.time.0 > ticks::wall_clock().0 + CLOCK_ERROR_MS_MAX {
-        return Err("the time of a message is in the future".to_owned());
-    }
-    let is_new = ids.insert(imported.message.stanza_id.as_str().into());
-    is_new.then_some(imported).ok_or_else(|| "an earlier message has the same id".to_owned())
-}
-
-pub(super) fn take_step(node: &WhichNode, head: &RoomHead, step: ImportStep, widens: bool) -> Result<RoomImport, Failure> {
+fn take_step(node: &WhichNode, head: &RoomHead, step: ImportStep, choices: RoomChoices) -> Result<RoomImport, Failure> {
+    let RoomChoices { widens, merges } = choices;
     let time = head.time.map(|time| time.0);
-    let request = ImportRoom { room: head.jid.to_string(), head: head.to_element().to_string(), step, time, widens };
+    let request = ImportRoom { room: head.jid.to_string(), head: head.to_element().to_string(), step, time, widens, merges };
     // JSON can double the size.
     if request.head.len() >= IMPORT_BYTES_MAX / 2 {
         return Err(format!("the room has more than {} bytes without its archive", IMPORT_BYTES_MAX / 2).into());
@@ -246,12 +229,8 @@ impl CheckedRooms<'_> {
         for room in &self.rooms {
             self.report.count(Kind::Rooms, room.fate, 1);
             self.report.count(Kind::Messages, Fate::New, room.messages.count);
+            self.report.count(Kind::Messages, Fate::Retracted, room.messages.retracted_count());
         }
-    }
-
-    /// Whether rooms have passed the check, and equal their files.
-    pub fn are_all_unchanged(&self) -> bool {
-        !self.rooms.is_empty() && self.rooms.iter().all(|room| room.fate == Fate::Unchanged && room.messages.except.is_empty())
     }
 
     pub fn import(&self) -> Result<(), CliError> {
@@ -266,26 +245,33 @@ impl CheckedRooms<'_> {
     fn import_room(&self, room: &CheckedRoom, bar: &ProgressBar) -> Result<(), Failure> {
         let (mut head, mut reader) = RoomReader::open(room.path)?;
         head.jid = head.jid.spelt_like([room.jid.domain()]).to_bare();
-        let shows_jids = take_step(self.node, &head, ImportStep::Begin, self.widens)?.shows_jids;
-        let (mut after, mut left, mut at) = (room.last.clone(), room.messages.count, 0);
-        while left > 0 {
-            let mut batch =
-                ImportMessages { room: room.jid.to_string(), after: after.clone(), shows_jids, results: String::new() };
-            let mut count = 0;
-            while count < left.min(BATCH_MESSAGES_MAX as u64) && batch.results.len() < BATCH_BYTES {
-                let result = reader.next_result()?.ok_or_else(|| "the file has changed during the import".to_owned())?;
-                if at >= room.messages.first && room.messages.except.binary_search(&at).is_err() {
-                    result.write(&mut batch.results, ns::CLIENT);
-                    result.attribute("id").unwrap_or_default().clone_into(&mut after);
-                    count += 1;
-                }
-                at += 1;
+        let shows_jids = take_step(self.node, &head, ImportStep::Begin, self.choices)?.shows_jids;
+
+        if !room.messages.is_empty() {
+            let destination = RoomDestination { node: self.node, report: self.report, bar, room: &room.jid, shows_jids };
+            let mut sender = ArchiveSender::new(&room.messages, destination);
+            while let Some(result) = reader.next_result()? {
+                sender.add(result)?;
             }
-            ask(self.node, &batch)?;
-            self.report.count(Kind::Messages, Fate::New, count);
-            bar.inc(count);
-            left -= count;
+            sender.finish()?;
+            self.report.count(Kind::Messages, Fate::Retracted, room.messages.retracted_count());
         }
-        take_step(self.node, &head, ImportStep::Finish, self.widens).map(drop)
+
+        take_step(self.node, &head, ImportStep::Finish, self.choices).map(drop)
+    }
+}
+
+impl Destination for RoomDestination<'_> {
+    fn append(&mut self, Batch { is_older, after, results, count }: Batch) -> Result<(), Failure> {
+        let (room, shows_jids) = (self.room.to_string(), self.shows_jids);
+        ask(self.node, &ImportMessages { room, after, shows_jids, results, is_older, retracted: Vec::new() })?;
+
+        self.report.count(Kind::Messages, Fate::New, count as u64);
+        self.bar.inc(count as u64);
+        Ok(())
+    }
+
+    fn retract(&mut self, retracted: Vec<String>) -> Result<(), Failure> {
+        ask(self.node, &ImportMessages { room: self.room.to_string(), retracted, ..ImportMessages::default() }).map(drop)
     }
 }

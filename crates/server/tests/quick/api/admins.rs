@@ -95,7 +95,7 @@ fn no_import_replaces_an_admin_and_the_api_exports_no_keys() {
     let login = api.console_admin("ann");
 
     let user = "<user xmlns='urn:xmpp:pie:0' name='ann' password='of another'/>".to_owned();
-    let import = ImportAccount { name: "ann".to_owned(), user, is_named: false, replaces: true, dry_run: false };
+    let import = ImportAccount { name: "ann".to_owned(), user, is_named: false, merge: None, replaces: true, dry_run: false };
     let refusal = AdminClient::connect(&api.node.dir).unwrap().obtain(&import).unwrap_err();
     assert!(refusal.to_string().contains("which no file replaces"), "{refusal}");
 

@@ -15,7 +15,7 @@ async fn a_retraction_finds_such_a_message_but_a_query_does_not() {
     let (_dir, archives) = start();
     archives.keep(7, &[kept(3, "aloud"), aside(4)]);
 
-    let lookup = Lookup { room: room(), archive: 3, id: message(4, "").stanza_id, given_by: None };
+    let lookup = Lookup { room: room(), archive: 3, id: message(4, "").stanza_id, given_by: None, account: None };
     assert!(matches!(archives.look_up(7, lookup).await, LookedUp::Found(found) if found.len() == 1));
 
     let answer = reply(&archives, Selection::default()).await.unwrap();

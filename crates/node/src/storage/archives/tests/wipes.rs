@@ -200,7 +200,11 @@ fn queries_begin_behind_a_trim_before_and_after_its_wipe() {
     apply(&mut files, &Vec::from_iter((3..=200).map(|index| kept_with_others(index, &text))));
 
     let jid = room();
-    let source = Source { reader: files.reader(SHARD), owner: Room { jid: &jid, trimmed: 150 }, archive: ROOM };
+    let source = Source {
+        reader: files.reader(SHARD),
+        owner: Room { jid: &jid, trimmed: conclave_muc::trimming::PartEnds { live: 150, older: 0 } },
+        archive: ROOM,
+    };
     for changes in [&[][..], &[trimmed(201, 3..=150)]] {
         apply(&mut files, changes);
 

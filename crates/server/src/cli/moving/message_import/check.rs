@@ -1,29 +1,24 @@
 //! Finds the messages that an account lacks, and reports those that it cannot take.
 
-use std::collections::HashSet;
-
+use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_accounts::features::import::archive::ImportedMessage;
 use conclave_accounts::features::import::offline::OfflineMessages;
 use conclave_node::locks::Locked;
-use conclave_xmpp::BareJid;
+use conclave_xmpp::archive::file_retractions::FileRetractions;
+use conclave_xmpp::{BareJid, stanza_text};
 
 use super::{CheckedMessages, Mailbox, Receiver};
+use crate::admin::operations::accounts::UserExport;
 use crate::admin::operations::message_moves::{DirectBatch, DirectImport};
-use crate::cli::moving::Failure;
+use crate::admin::operations::room_moves::PartEnd;
 use crate::cli::moving::account_file::{FileMessage, MessageList};
-use crate::cli::moving::report::{Fate, Kind, Remark};
-use crate::cli::moving::room_import::{RECORD_BYTES, expiry_loss};
+use crate::cli::moving::archive_import::{ArchiveCheck, ArchivePlan, Checked, PresentArchive};
+use crate::cli::moving::report::{Fate, Kind, Remark, Report};
+use crate::cli::moving::{Failure, ask};
 
 /// What an account lacks of its file.
-#[derive(Default)]
 pub(super) struct NewMessages {
-    /// How many valid results of the file precede the new ones.
-    pub known: usize,
-    /// The stanza id of the last message that the archive had.
-    pub after: String,
-    pub archived: u64,
-    /// About what the archive will store for them.
-    pub bytes: u64,
+    pub archive: ArchivePlan,
     pub offline: u64,
 }
 
@@ -31,49 +26,43 @@ pub(super) struct MailboxCheck<'a> {
     all: &'a CheckedMessages<'a>,
     name: String,
     account: BareJid,
-    present: DirectImport,
-    ids: HashSet<Box<str>>,
-    /// The latest time of the results so far, in milliseconds since 1970.
-    time: u64,
-    is_after_last: bool,
-    expired: u64,
+    is_in_use: bool,
+    archive: ArchiveCheck<'a>,
     of_other_kinds: u64,
-    new: NewMessages,
     offline: OfflineMessages,
 }
 
 impl<'a> MailboxCheck<'a> {
     pub fn begin(all: &'a CheckedMessages, name: &str, receiver: &Receiver) -> Result<MailboxCheck<'a>, Failure> {
-        let present = all.ask(receiver, DirectBatch::None)?;
+        let progress = all.ask(receiver, DirectBatch::None)?;
+        let is_in_use = progress.is_in_use;
+        let present = read_archive(all, &receiver.jid, progress)?;
+
         Ok(MailboxCheck {
             all,
             name: name.to_owned(),
             account: receiver.jid.clone(),
-            ids: HashSet::new(),
-            time: 0,
-            is_after_last: present.last.is_empty(),
-            present,
-            expired: 0,
+            is_in_use,
+            archive: ArchiveCheck::new(name.to_owned(), Kind::DirectMessages, present, all.terms, all.report),
             of_other_kinds: 0,
-            new: NewMessages::default(),
             offline: OfflineMessages::default(),
         })
     }
 
-    /// The new messages follow the archive's last one. If the file no longer has that, they are the ones after its time.
-    fn count(&mut self, imported: &ImportedMessage) {
-        self.time = self.time.max(imported.message.time.0);
-        let is_last = *imported.id == self.present.last;
-        let is_expired = self.time < self.all.terms.archives_since;
-
-        if is_last || is_expired || (!self.is_after_last && self.time <= self.present.last_time) {
-            self.new = NewMessages { known: self.ids.len(), ..NewMessages::default() };
-        } else {
-            self.new.archived += 1;
-            self.new.bytes += RECORD_BYTES + imported.message.stanza.rest.len() as u64;
+    /// Returns how many offline messages the account takes.
+    fn report_offline(&mut self) -> u64 {
+        let excess = self.offline.excess;
+        let kept = std::mem::take(&mut self.offline).into_messages().len() as u64;
+        if self.is_in_use {
+            let text = "offline messages, because the account has been online here, and may have got them already";
+            self.leave_out(Remark::Loss, Kind::OfflineMessages, kept + excess, text);
+            return 0;
         }
-        self.is_after_last |= is_last;
-        self.expired += u64::from(is_expired);
+
+        let text = "offline messages above the limits of offline storage: first those without a text, then the oldest of the \
+                    sender with the most";
+        self.leave_out(Remark::Loss, Kind::OfflineMessages, excess, text);
+        kept
     }
 
     fn leave_out(&self, remark: Remark, kind: Kind, count: u64, text: &str) {
@@ -83,69 +72,68 @@ impl<'a> MailboxCheck<'a> {
         }
     }
 
-    fn report_archive(&mut self) {
-        let report = self.all.report;
-        let known = self.new.known as u64 - self.expired;
-        report.count(Kind::DirectMessages, Fate::Unchanged, known);
-        if known > 0 && !self.is_after_last {
-            let text = "the file lacks the last message of an earlier import, so its messages up to that time count as imported";
-            report.note(Remark::Warning, format!("{}: {known}", self.name), text);
+    fn take_result(&mut self, message: &FileMessage, report: &Report) {
+        if ImportedMessage::is_of_other_kind(&message.element) {
+            self.of_other_kinds += 1;
+            return self.archive.skip();
         }
 
-        let text = "errors and messages of rooms in personal archives";
-        self.leave_out(Remark::Omission, Kind::DirectMessages, self.of_other_kinds, text);
-        self.leave_out(Remark::Loss, Kind::DirectMessages, self.expired, &expiry_loss(self.all.terms));
-
-        if self.present.is_closed {
-            let text = "archived messages, because the account has sent or received a later one here";
-            self.leave_out(Remark::Loss, Kind::DirectMessages, self.new.archived, text);
-            self.new = NewMessages::default();
+        let read = ImportedMessage::of_result(&self.account, message.element.clone());
+        let read = read.map(|read| Checked { time: read.message.time, content_bytes: read.message.stanza.rest.len() });
+        if let Err(why) = self.archive.add(&message.element, read) {
+            report.refuse(Kind::DirectMessages, message.place(), why);
         }
     }
+}
 
-    fn report_offline(&mut self) {
-        let excess = self.offline.excess;
-        let kept = std::mem::take(&mut self.offline).into_messages().len() as u64;
-        if self.present.is_in_use {
-            let text = "offline messages, because the account has been online here, and may have got them already";
-            return self.leave_out(Remark::Loss, Kind::OfflineMessages, kept + excess, text);
-        }
+fn read_archive(all: &CheckedMessages, account: &BareJid, progress: DirectImport) -> Result<PresentArchive, Failure> {
+    let DirectImport { last, last_time, is_closed, older, .. } = progress;
+    let has_messages = is_closed || !last.is_empty() || older.is_some();
 
-        let text = "offline messages above the limits of offline storage: first those without a text, then the oldest of the \
-                    sender with the most";
-        self.leave_out(Remark::Loss, Kind::OfflineMessages, excess, text);
-        self.new.offline = kept;
+    let mut archive = PresentArchive::default();
+    archive.live = (!is_closed).then_some(PartEnd { last, time: last_time });
+    archive.older = older.unwrap_or_default();
+    archive.merges = all.merges;
+    archive.retractions = FileRetractions::of_account(account.clone());
+
+    let end = ExportPage::last(String::new()).xml;
+    let mut next = has_messages.then(|| ExportCursor::Archive(0).to_string());
+    while next.is_some() {
+        let page = ask(all.node, &UserExport { name: account.to_string(), page: next })?;
+        let results = page.xml.strip_suffix(&end).unwrap_or(&page.xml);
+
+        stanza_text::elements(results.as_bytes()).map_err(|fault| fault.0)?.into_iter().for_each(|result| archive.add(result));
+        next = page.next;
     }
+    Ok(archive)
 }
 
 impl Mailbox for MailboxCheck<'_> {
     fn take(&mut self, message: FileMessage) -> Result<(), Failure> {
-        let place = message.place();
         let report = self.all.report;
         report.links.count(&message.element);
 
-        match message.list {
-            MessageList::Archive if ImportedMessage::is_of_other_kind(&message.element) => self.of_other_kinds += 1,
-            MessageList::Archive => match self.all.read_result(&self.account, message.element, &mut self.ids) {
-                Ok(imported) => self.count(&imported),
-                Err(why) => report.refuse(Kind::DirectMessages, place, why),
-            },
-            MessageList::Offline => {
-                if let Err(why) = self.offline.push(&self.account, message.element, self.all.now) {
-                    report.count(Kind::OfflineMessages, Fate::Skipped, 1);
-                    report.note(Remark::Loss, place, format!("offline messages, because {why}"));
-                }
-            }
+        if message.list == MessageList::Archive {
+            self.take_result(&message, report);
+            return Ok(());
+        }
+
+        let place = message.place();
+        if let Err(why) = self.offline.push(&self.account, message.element, self.all.now) {
+            report.count(Kind::OfflineMessages, Fate::Skipped, 1);
+            report.note(Remark::Loss, place, format!("offline messages, because {why}"));
         }
         Ok(())
     }
 
     fn finish(mut self) -> Result<(), Failure> {
-        self.report_archive();
-        self.report_offline();
+        let text = "errors and messages of rooms in personal archives";
+        self.leave_out(Remark::Omission, Kind::DirectMessages, self.of_other_kinds, text);
 
-        if self.new.archived + self.new.offline > 0 {
-            self.all.new.locked().insert(self.name, NewMessages { after: self.present.last, ..self.new });
+        let offline = self.report_offline();
+        let archive = self.archive.finish();
+        if !archive.is_empty() || offline > 0 {
+            self.all.new.locked().insert(self.name, NewMessages { archive, offline });
         }
         Ok(())
     }

@@ -1,10 +1,6 @@
 //! Sends an account the messages that the check has found.
 
-use std::collections::HashSet;
-
-use conclave_accounts::features::import::archive::BATCH_MESSAGES_MAX;
 use conclave_accounts::features::import::offline::OfflineMessages;
-use conclave_xmpp::{Element, ns};
 use indicatif::ProgressBar;
 
 use super::check::NewMessages;
@@ -12,107 +8,98 @@ use super::{CheckedMessages, Mailbox, Receiver};
 use crate::admin::operations::message_moves::{DirectBatch, DirectImport};
 use crate::cli::moving::Failure;
 use crate::cli::moving::account_file::{FileMessage, MessageList};
+use crate::cli::moving::archive_import::{ArchiveSender, Batch, Destination};
 use crate::cli::moving::report::{Fate, Kind};
-use crate::cli::moving::room_import::BATCH_BYTES;
+
+const DISK_FULL: &str = "the disk of a node is full";
 
 pub(super) struct MailboxSender<'a> {
+    account: AccountDestination<'a>,
+    new: &'a NewMessages,
+    archive: ArchiveSender<'a, AccountDestination<'a>>,
+    offline: OfflineMessages,
+}
+
+#[derive(Clone, Copy)]
+struct AccountDestination<'a> {
     all: &'a CheckedMessages<'a>,
     receiver: &'a Receiver,
-    new: &'a NewMessages,
     bar: &'a ProgressBar,
-    ids: HashSet<Box<str>>,
-    /// The stanza id of the archive's last message.
-    after: String,
-    /// The results that wait for their request, and their number.
-    results: String,
-    waiting: usize,
-    offline: OfflineMessages,
+    /// Whether this run has sent the archive no batch yet.
+    is_first: bool,
 }
 
 impl<'a> MailboxSender<'a> {
     pub fn begin(all: &'a CheckedMessages, receiver: &'a Receiver, new: &'a NewMessages, bar: &'a ProgressBar) -> Self {
-        MailboxSender {
-            all,
-            receiver,
-            new,
-            bar,
-            ids: HashSet::new(),
-            after: new.after.clone(),
-            results: String::new(),
-            waiting: 0,
-            offline: OfflineMessages::default(),
-        }
-    }
-
-    fn add_result(&mut self, result: Element) -> Result<(), Failure> {
-        let earlier_bytes = self.results.len();
-        result.write(&mut self.results, ns::CLIENT);
-
-        // The check has reported the invalid ones.
-        let is_valid = self.all.read_result(&self.receiver.jid, result, &mut self.ids).is_ok();
-        if !is_valid || self.ids.len() <= self.new.known {
-            self.results.truncate(earlier_bytes);
-            return Ok(());
-        }
-
-        self.waiting += 1;
-        if self.waiting < BATCH_MESSAGES_MAX && self.results.len() < BATCH_BYTES { Ok(()) } else { self.send_results() }
-    }
-
-    fn send_results(&mut self) -> Result<(), Failure> {
-        let is_first = self.after == self.new.after;
-        let batch = DirectBatch::Archive { after: self.after.clone(), results: std::mem::take(&mut self.results), is_first };
-        let why = match self.all.ask(self.receiver, batch)? {
-            DirectImport { is_stored: true, last, .. } => {
-                self.after = last;
-                let count = std::mem::take(&mut self.waiting) as u64;
-                self.note_sent(Kind::DirectMessages, Fate::New, count);
-                return Ok(());
-            }
-            DirectImport { is_closed: true, .. } => "the account has sent or received a message here during the import",
-            DirectImport { last, .. } if last != self.after => "another import of this account is under way",
-            _ => "the disk of a node is full",
-        };
-        Err(format!("the personal archive is incomplete, because {why}").into())
-    }
-
-    fn send_offline(mut self) -> Result<(), Failure> {
-        let kept = std::mem::take(&mut self.offline).into_messages();
-        let mut messages = String::new();
-        kept.iter().for_each(|message| message.write_offline(&mut messages));
-
-        let why = match self.all.ask(self.receiver, DirectBatch::Offline { messages })? {
-            DirectImport { is_stored: true, .. } => {
-                self.note_sent(Kind::OfflineMessages, Fate::Written, kept.len() as u64);
-                return Ok(());
-            }
-            DirectImport { is_in_use: true, .. } => "the account has come online here during the import",
-            _ => "the disk of a node is full",
-        };
-        Err(format!("offline messages may be missing, because {why}").into())
-    }
-
-    fn note_sent(&self, kind: Kind, fate: Fate, count: u64) {
-        self.all.report.count(kind, fate, count);
-        self.bar.inc(count);
+        let account = AccountDestination { all, receiver, bar, is_first: true };
+        MailboxSender { account, new, archive: ArchiveSender::new(&new.archive, account), offline: OfflineMessages::default() }
     }
 }
 
 impl Mailbox for MailboxSender<'_> {
     fn take(&mut self, message: FileMessage) -> Result<(), Failure> {
-        match message.list {
-            MessageList::Archive if self.new.archived > 0 => return self.add_result(message.element),
-            MessageList::Archive => {}
-            // The check has reported the invalid ones.
-            MessageList::Offline => _ = self.offline.push(&self.receiver.jid, message.element, self.all.now),
+        if message.list == MessageList::Archive {
+            return self.archive.add(message.element);
         }
+
+        // The check has reported the invalid ones.
+        let _ = self.offline.push(&self.account.receiver.jid, message.element, self.account.all.now);
         Ok(())
     }
 
-    fn finish(mut self) -> Result<(), Failure> {
-        if self.waiting > 0 {
-            self.send_results()?;
+    fn finish(self) -> Result<(), Failure> {
+        self.archive.finish()?;
+        self.account.all.report.count(Kind::DirectMessages, Fate::Retracted, self.new.archive.retracted_count());
+
+        if self.new.offline > 0 { self.account.send_offline(self.offline) } else { Ok(()) }
+    }
+}
+
+impl AccountDestination<'_> {
+    fn send_offline(&self, offline: OfflineMessages) -> Result<(), Failure> {
+        let kept = offline.into_messages();
+        let mut messages = String::new();
+        kept.iter().for_each(|message| message.write_offline(&mut messages));
+
+        let why = match self.all.ask(self.receiver, DirectBatch::Offline { messages })? {
+            DirectImport { is_stored: true, .. } => {
+                self.note_sent(Kind::OfflineMessages, Fate::Written, kept.len());
+                return Ok(());
+            }
+            DirectImport { is_in_use: true, .. } => "the account has come online here during the import",
+            _ => DISK_FULL,
+        };
+        Err(format!("offline messages may be missing, because {why}").into())
+    }
+
+    fn note_sent(&self, kind: Kind, fate: Fate, count: usize) {
+        self.all.report.count(kind, fate, count as u64);
+        self.bar.inc(count as u64);
+    }
+}
+
+impl Destination for AccountDestination<'_> {
+    fn append(&mut self, Batch { is_older, after, results, count }: Batch) -> Result<(), Failure> {
+        let is_first = std::mem::take(&mut self.is_first);
+        let progress = self.all.ask(self.receiver, DirectBatch::Archive { after: after.clone(), results, is_first, is_older })?;
+        if progress.is_stored {
+            self.note_sent(Kind::DirectMessages, Fate::New, count);
+            return Ok(());
         }
-        if self.new.offline > 0 { self.send_offline() } else { Ok(()) }
+
+        let last = if is_older { progress.older.unwrap_or_default().last } else { progress.last };
+        let why = if progress.is_closed && !is_older {
+            "the account has sent or received a message here during the import; --merge adds the rest"
+        } else if last != after {
+            "another import of this account is under way"
+        } else {
+            DISK_FULL
+        };
+        Err(format!("the personal archive is incomplete, because {why}").into())
+    }
+
+    fn retract(&mut self, ids: Vec<String>) -> Result<(), Failure> {
+        let is_stored = self.all.ask(self.receiver, DirectBatch::Retractions { ids })?.is_stored;
+        is_stored.then_some(()).ok_or_else(|| format!("retracted messages keep their text, because {DISK_FULL}").into())
     }
 }
