@@ -1,6 +1,7 @@
 //! The speed and the memory of `conclave import`, and its result after kills.
 
 mod accounts;
+pub mod merge;
 pub mod rooms;
 
 use std::fs;

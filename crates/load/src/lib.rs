@@ -121,6 +121,9 @@ enum What {
         #[arg(long, value_delimiter = ',', value_name = "NUMBERS", default_value = "100000,1000000")]
         sizes: Vec<usize>,
     },
+    /// `conclave import --merge` into a room that talks, beside an import into an empty room, and the pages of both archives. Fails
+    /// if an occupant leaves or misses a message
+    Merge(import::merge::Merge),
     /// Sites with thousands of accounts and rooms on three nodes: restarts, returns, a lost disk, backups, fast writers and an
     /// upgrade. Each account takes about 300 KB of disk
     Site(site::Site),
@@ -214,6 +217,7 @@ async fn measure(arguments: Arguments) -> Result<()> {
             What::Logins(logins) => logins.measure(&clusters, rounds(3)).await,
             What::Accounts { sizes } => account_memory::measure(&clusters, &sizes).await,
             What::Import { sizes } => import::measure(&clusters, &sizes).await,
+            What::Merge(merge) => merge.measure(&clusters, rounds(5)).await,
             What::Site(site) => site.measure(&clusters, rounds(1)).await.map(drop),
             What::Day(day) => day.measure(&clusters, rounds(1)).await.map(drop),
             What::Churn(churn) => churn.measure(&clusters).await,
