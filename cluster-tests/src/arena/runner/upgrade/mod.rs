@@ -1,6 +1,7 @@
 //! A rolling upgrade while people talk: each node is drained, ended, and started with the other program. Then all nodes go back,
 //! and forth again.
 
+mod import;
 mod placement;
 pub mod scenarios;
 mod table;

@@ -7,7 +7,7 @@ use conclave_scansion::{Options, Targets, files, play_file};
 use tokio::runtime::Runtime;
 
 use super::super::Programs;
-use super::{change, raise};
+use super::{change, import, raise};
 use crate::arena::versions::told;
 use crate::arena::wait::LIMIT;
 use crate::arena::{Arena, Ground};
@@ -26,13 +26,15 @@ const FIRST: u32 = 2;
 
 /// Upgrades a cluster of the released program, whose source is in `source`. After the first node, plays the scenarios that both
 /// versions support. After the last, plays all, with those of `CONCLAVE_SCENARIOS`. Prints what failed, and returns whether all
-/// passed.
+/// passed. Before that, an import must outlast the upgrade of another cluster.
 pub fn hold_through_upgrade(programs: &Programs, nodes: u32, source: &Path) -> Result<bool, String> {
     let released = programs.released.as_ref().ok_or("there is no released program")?;
     let of_both = promised_by_both(&source.join("spec"))?;
     let given = given_scenarios()?;
-    let ground = Ground::new(&released.to_string_lossy(), nodes).and(&programs.tested.to_string_lossy());
-    let arena = Arena::start(ground.with(CONTACTS.0, CONTACTS.1).with(FILES_URL.0, FILES_URL.1))?;
+    let ground = || Ground::new(&released.to_string_lossy(), nodes).and(&programs.tested.to_string_lossy());
+    import::through_upgrade(Arena::start(ground())?)?;
+
+    let arena = Arena::start(ground().with(CONTACTS.0, CONTACTS.1).with(FILES_URL.0, FILES_URL.1))?;
 
     change(&arena, FIRST, |_, _| {})?;
     // The upgraded node gets the second client, then the first, then the last or none.
