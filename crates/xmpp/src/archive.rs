@@ -39,6 +39,10 @@ pub trait ArchiveRecord: Clone {
     fn stanza_id(&self) -> &str;
     /// The size of the message's content, in bytes.
     fn bytes(&self) -> usize;
+    /// The bare JID that has sent a room's message, if that is known.
+    fn account(&self) -> Option<&str> {
+        None
+    }
     /// What a count or a search needs to know of the message.
     fn scanned(&self) -> ScannedMessage<'_>;
 }

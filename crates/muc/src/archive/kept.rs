@@ -165,6 +165,10 @@ impl ArchiveRecord for ArchivedMessage {
         self.message.content.as_str().len()
     }
 
+    fn account(&self) -> Option<&str> {
+        self.sender.as_ref().map(|sender| sender.jid.as_str())
+    }
+
     fn scanned(&self) -> ScannedMessage<'_> {
         let GroupchatMessage { occupant_id, nick, id, content, .. } = &*self.message;
         ScannedMessage::of_room(occupant_id.as_deref(), nick.as_ref().map(Nick::as_str), id.as_deref(), content.as_str())

@@ -122,7 +122,7 @@ impl<S: MessageSource<Record = ArchivedMessage>> Searched<'_, S> {
         if is_found(all) {
             return Ok(None);
         }
-        if self.with_id(&lookup.id)?.is_some_and(|kept| imported_at(&kept).is_some()) {
+        if self.with_id(&lookup.id)?.is_some_and(|kept| imported_at(&kept).is_some() && !is_tombstone(&kept.message.content)) {
             return Ok(Some(LookedUp::NotOwn));
         }
         Ok((!is_complete).then_some(LookedUp::OutOfReach))

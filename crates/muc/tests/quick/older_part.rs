@@ -250,6 +250,7 @@ fn its_author_and_moderators_retract_an_imported_message_with_its_correction_and
             assert_eq!(secrets(&stage), left, "{script}");
         }
     }
+    assert!(!with_correction(true).play(&retract("ann", "one").repeat(2)).contains("type='error'"));
     assert!(with_correction(true).play(&retract("bob", "one")).contains("<forbidden/>"));
     assert!(with_correction(true).play(&moderate("admin", "three")).contains("<item-not-found/>"));
 }
@@ -271,8 +272,8 @@ fn imported_messages_are_unread_only_after_a_position() {
         import(&mut stage, "", results.into(), is_older);
         stage.play("admin: <message to='r@c' type='groupchat'><body>live</body></message>");
 
-        for (after, count) in [("", 1), (" after='one'", 3)] {
-            let said = stage.play(&format!("bob: <iq id='u' type='get' to='r@c'><unread xmlns='{}'{after}/></iq>", ns::UNREAD));
+        for (who, after, count) in [("bob", "", 1), ("bob", " after='one'", 3), ("ann", " after='one'", 1)] {
+            let said = stage.play(&format!("{who}: <iq id='u' type='get' to='r@c'><unread xmlns='{}'{after}/></iq>", ns::UNREAD));
             assert!(said.contains(&format!("count='{count}'")), "{said}");
         }
     }

@@ -88,7 +88,7 @@ pub enum RoomCommand {
     Message(WithJson<RoomMessage>),
     /// Retract a message and its corrections; the occupants are notified
     Retract(RoomRetract),
-    /// List the messages of one sender in all rooms, or retract them. Its files go into the trash. Quotes, imported messages and backups stay
+    /// List the messages of one sender in all rooms, or retract them. Its files go into the trash. Quotes and backups stay
     Purge(purge::PurgeArgs),
     /// Invite a user; in a members-only room the user becomes a member
     Invite(RoomInvite),

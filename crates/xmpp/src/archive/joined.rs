@@ -226,6 +226,10 @@ impl<R: ArchiveRecord> ArchiveRecord for Placed<R> {
         self.record.bytes()
     }
 
+    fn account(&self) -> Option<&str> {
+        self.record.account()
+    }
+
     fn scanned(&self) -> ScannedMessage<'_> {
         self.record.scanned()
     }

@@ -143,8 +143,7 @@ impl UnreadCount {
         self.reached = Some(record.index());
 
         // The user has read those at the old server, unless a marker says otherwise.
-        let is_imported = position_of(stanza_id) != Some(record.position);
-        self.has_reached_read |= is_imported && self.after.is_none() && self.displayed.is_empty();
+        self.has_reached_read |= self.after.is_none() && self.displayed.is_empty() && is_imported(record);
     }
 
     fn follow_markers(&mut self, message: &SplitMessage) {
@@ -194,6 +193,10 @@ impl UnreadCount {
     }
 }
 
+fn is_imported(record: &Placed<impl ArchiveRecord>) -> bool {
+    position_of(record.stanza_id()) != Some(record.position)
+}
+
 /// A room puts the end of the previous line's id into that of a line which it does not archive, right after the log index.
 fn is_unstored_after(id: &str, index: u64, stanza_id: &str) -> bool {
     let is_named = id.get(PLACE_DIGITS..PLACE_DIGITS + NAMING_DIGITS).is_some_and(|end| stanza_id.ends_with(end));
@@ -213,9 +216,17 @@ pub(super) fn count<Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
     source: &Joined<S>,
 ) -> Result<Element, S::Damage> {
     let mut count = UnreadCount::new(query.own_sender(), after);
+    let asker = query.iq().head.from.as_ref().map(|asker| asker.to_bare());
     let read = |wanted: &Wanted| source.page_by(wanted, S::page_to_count);
     let stop = scan_back(read, Wanted::default(), ROOM_SCAN, |record| {
-        let message = record.scanned();
+        let mut message = record.scanned();
+
+        // The old server gave the user another occupant id.
+        if is_imported(record) && record.account().is_some_and(|account| Some(account) == asker.as_ref().map(|jid| jid.as_str()))
+        {
+            message.sender = query.own_sender();
+        }
+
         let is_before_membership = Some(record.time()) < query.unread_since();
         count.has_reached_read |= is_before_membership;
 

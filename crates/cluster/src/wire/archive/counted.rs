@@ -11,6 +11,8 @@ use crate::wire::{Decoded, Undecodable};
 
 /// The field of `Kept` in `proto/archive.proto`.
 const MESSAGE: u32 = 1;
+const SENDER: u32 = 2;
+const SENDER_JID: u32 = 1;
 
 /// The fields of `Message` in `proto/room.proto`.
 const NICK: u32 = 1;
@@ -31,6 +33,7 @@ pub struct CountedMessage {
     id: Option<Range<usize>>,
     stanza_id: Range<usize>,
     content: Range<usize>,
+    sender: Option<Range<usize>>,
 }
 
 enum Value {
@@ -42,14 +45,15 @@ impl CountedMessage {
     /// Decodes the body of an archive record. `index` comes from the record's header.
     pub fn decode(body: Vec<u8>, index: u64) -> Decoded<CountedMessage> {
         let mut message = None;
-        visit_fields(&body, 0..body.len(), |number, value| {
-            if let (MESSAGE, Value::Bytes(place)) = (number, value) {
-                message = Some(place);
-            }
+        let mut sender = None;
+        visit_fields(&body, 0..body.len(), |number, value| match (number, value) {
+            (MESSAGE, Value::Bytes(place)) => message = Some(place),
+            (SENDER, Value::Bytes(place)) => sender = Some(place),
+            _ => {}
         })?;
         let message = message.ok_or_else(|| Undecodable::lacks("the message of an archive record"))?;
 
-        let mut counted = CountedMessage { index, ..CountedMessage::default() };
+        let mut counted = CountedMessage { index, sender, ..CountedMessage::default() };
         visit_fields(&body, message, |number, value| match (number, value) {
             (NICK, Value::Bytes(place)) => counted.nick = Some(place),
             (OCCUPANT_ID, Value::Bytes(place)) => counted.occupant_id = Some(place),
@@ -83,6 +87,17 @@ impl ArchiveRecord for CountedMessage {
 
     fn bytes(&self) -> usize {
         self.content.len()
+    }
+
+    fn account(&self) -> Option<&str> {
+        let mut jid = None;
+        let note = |number, value| {
+            if let (SENDER_JID, Value::Bytes(place)) = (number, value) {
+                jid = Some(place);
+            }
+        };
+        visit_fields(&self.body, self.sender.clone()?, note).ok()?;
+        jid.map(|place| self.text(&place))
     }
 
     fn scanned(&self) -> ScannedMessage<'_> {

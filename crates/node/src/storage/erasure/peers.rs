@@ -7,6 +7,7 @@ use std::time::Duration;
 use conclave_archive::usage_by_owner;
 use conclave_cluster::erasure::{Hold, HoldCause, Limit};
 use conclave_cluster::meta::NodeEntry;
+use conclave_muc::archive::older_part;
 use conclave_raft::Channel;
 use futures_util::future::join_all;
 use tokio::time::timeout;
@@ -127,7 +128,10 @@ impl Erasure {
             let usage_of = |shard: u32| usage_by_owner(&self.dir.join(archives::DIR).join(shard.to_string())).unwrap_or_default();
             let shards = BTreeSet::from_iter(request.archives.iter().map(|archive| archive.shard));
             let usages = BTreeMap::from_iter(shards.into_iter().map(|shard| (shard, usage_of(shard))));
-            let bytes = |archive: &wire::Archive| usages[&archive.shard].get(&archive.id).map_or(0, |usage| usage.bytes);
+            let bytes = |archive: &wire::Archive| {
+                let parts = [archive.id, older_part(archive.id)];
+                parts.iter().filter_map(|part| usages[&archive.shard].get(part)).map(|usage| usage.bytes).sum()
+            };
 
             wire::DescribeReply {
                 overdue: overdue.into_iter().map(wire_overdue).collect(),
