@@ -9,7 +9,7 @@ use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_f
 
 use crate::wire::{Decoded, Undecodable};
 
-/// The field of `Kept` in `proto/archive.proto`.
+/// The fields of `Kept` and `Sender` in `proto/archive.proto`.
 const MESSAGE: u32 = 1;
 const SENDER: u32 = 2;
 const SENDER_JID: u32 = 1;
