@@ -4,6 +4,11 @@ use super::history::{FLOOD, scroll_to};
 use super::tab::{INPUT, Tab, Team};
 use crate::screen::{Screen, on_both_screens};
 
+const LATE_SCROLL_REPORT: &str = "(() => {
+    const { ui } = one('converse-muc').model;
+    ui.once('change:target', () => queueMicrotask(() => ui.set({ scrolled: false })));
+})()";
+
 const MARKUP: &str = "the budget <b id=injected>&amp;";
 
 const HITS: &str = "#conclave-search-hits";
@@ -41,6 +46,12 @@ fn a_hit_leads_to_its_place_in_the_history(screen: Screen) {
         leave(&mut tab);
         tab.page.sees("good night");
     }
+
+    // Converse's report of an earlier scroll to the end can come between the click and the jump.
+    tab.page.press("Search");
+    tab.page.eval(LATE_SCROLL_REPORT);
+    tab.page.press("budget 70");
+    tab.page.sees_in(".conclave-target", "budget 70");
 
     tab.page.press("Search");
     tab.page.press("In all chats");

@@ -95,8 +95,14 @@ class Reader {
     box.addEventListener("scroll", () => this.adjust());
     new ResizeObserver(() => this.adjust()).observe(history);
     history.listenTo(chat.ui, "change:target change:window", () => requestAnimationFrame(() => this.adjust()));
-    history.listenTo(chat.ui, "change:scrolled", () => chat.ui.get("scrolled") || this.goToNewest());
+    history.listenTo(chat.ui, "change:scrolled", () => chat.ui.get("scrolled") || this.awaitsTarget() || this.goToNewest());
     this.offerWayBack();
+  }
+
+  /** Converse derives `scrolled` from the scroll position, some time after each scroll. That must not cancel the jump to a message. */
+  awaitsTarget() {
+    const target = this.chat.ui.get("target");
+    return rowsOf(this.chat).some((row) => row === target);
   }
 
   /** Converse has such a button only while there are unread messages. */
