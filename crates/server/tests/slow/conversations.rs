@@ -89,6 +89,9 @@ fn a_marker_holds_after_an_export_and_an_import() {
 
     let new = CONCLAVE.cluster(1, "shards = 2\n");
     new.admin(1).command("import").arg(&folder).execute().success();
+
+    // Without a marker, imported messages count as read.
+    model.0.insert("room1".to_owned(), 0);
     model.post_everywhere(&new, 1);
     model.check(&mut new.node(1).bind("ann", "desk"));
 }
