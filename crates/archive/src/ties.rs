@@ -3,6 +3,7 @@
 use std::io;
 
 use crate::damage::Damage;
+use crate::imported::IMPORTED;
 use crate::index::SegmentSummary;
 use crate::reader::ArchiveReader;
 use crate::shared::SegmentsSnapshot;
@@ -21,18 +22,30 @@ fn indexes_at(view: &SegmentsSnapshot, owner: u64, time_ms: u64, max: usize) -> 
     let has_time = |summary: SegmentSummary| (summary.oldest_ms..=summary.newest_ms).contains(&time_ms);
     let mut indexes = Vec::new();
 
-    for segment in view.segments.iter().filter(|segment| segment.summary().is_some_and(has_time)) {
+    for segment in view.segments.iter().rev().filter(|segment| segment.summary().is_some_and(has_time)) {
+        let mut own = Vec::new();
+        let mut follows_import = false;
         segment.with_run(owner, |run| {
             let first = run.count_while(&|entry| entry.time_ms < time_ms)?;
+            follows_import = first > 0 && run.entry(first - 1)?.part >= IMPORTED;
+
             for at in first..run.length() {
                 let entry = run.entry(at)?;
-                if entry.time_ms != time_ms || indexes.len() >= max {
+                if entry.time_ms != time_ms || own.len() >= max {
                     break;
                 }
-                indexes.push(entry.index);
+                own.push(entry.index);
             }
             Ok(())
         })?;
+
+        indexes.splice(..0, own);
+        indexes.truncate(max);
+
+        // An import beside live messages gives each segment a span of years. Its own times ascend, so earlier segments have no tie.
+        if follows_import {
+            break;
+        }
     }
     Ok(indexes)
 }

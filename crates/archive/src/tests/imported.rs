@@ -84,3 +84,18 @@ fn an_import_does_not_make_the_earlier_records_of_its_shard_seem_old() {
     assert!(crate::evict(&mut [&mut with_import, &mut other], u64::MAX, TODAY_MS).unwrap());
     assert_eq!([with_import, other].map(|archive| archive.reader().count(1)), [2, 1]);
 }
+
+#[test]
+fn the_ties_of_imported_records_are_found_across_segments() {
+    let dir = temp_dir();
+    let mut archive = Archive::open_with(dir.path(), SEGMENT_FRACTION * SEGMENT_BYTES).unwrap();
+    for index in 1..60 {
+        archive.append(&Record { time_ms: index / 20 * DAY_MS, ..imported(index) }).unwrap();
+    }
+    archive.sync().unwrap();
+
+    let reader = archive.reader();
+    assert!(reader.segments().len() > 6);
+    assert_eq!(reader.indexes_at(2, DAY_MS, 100).unwrap(), Vec::from_iter(20..40));
+    assert_eq!(reader.indexes_at(2, DAY_MS, 3).unwrap(), [20, 21, 22]);
+}

@@ -151,6 +151,14 @@ impl<'a, S: MessageSource> Joined<'a, S> {
         Ok(positions)
     }
 
+    /// The same for the time of `record`. No live message can change the rank of an older one.
+    pub(super) fn ties_of(&self, record: &Placed<S::Record>) -> Result<Vec<u64>, S::Damage> {
+        match self.older.as_ref().filter(|_| record.position < LIVE) {
+            Some(older) => older.source.indexes_at(record.time()),
+            None => self.positions_at(record.time()),
+        }
+    }
+
     /// The positions of the messages with these ids. An imported id can look as if it named a log index.
     pub fn positions(&self, ids: &[&str]) -> Result<BTreeMap<String, u64>, S::Damage> {
         let mut positions = BTreeMap::new();

@@ -7,7 +7,7 @@ use crate::Stamp;
 
 /// The stamp of one message.
 pub(super) fn stamp<S: MessageSource>(record: &Placed<S::Record>, source: &Joined<S>) -> Result<Stamp, S::Damage> {
-    Ok(stamp_among(record, &source.positions_at(record.time())?))
+    Ok(stamp_among(record, &source.ties_of(record)?))
 }
 
 /// The stamps of consecutive messages, the oldest first.
@@ -16,7 +16,7 @@ pub(super) fn stamps<S: MessageSource>(page: &[Placed<S::Record>], source: &Join
     for burst in page.chunk_by(|one, next| one.time() == next.time()) {
         let may_be_cut = stamps.is_empty() || stamps.len() + burst.len() == page.len();
         let tied = match may_be_cut {
-            true => source.positions_at(burst[0].time())?,
+            true => source.ties_of(&burst[0])?,
             false => burst.iter().map(ArchiveRecord::index).collect(),
         };
         stamps.extend(burst.iter().map(|record| stamp_among(record, &tied)));
