@@ -50,8 +50,10 @@ pub struct Query {
     pub retention: Retention,
     /// Older messages count as read: they are from before the requester's membership.
     pub unread_since: Option<Timestamp>,
-    /// What the room's limits have erased. Each part of the source must begin behind it.
+    /// What the room's limits have erased. Each part of the source must begin after these messages.
     pub trimmed: PartEnds,
+    /// Whether a merge has given the archive an older part.
+    pub is_merged: bool,
     /// What the client requests.
     pub asked: ArchiveRequest,
     /// The log index of the one message that the service requests by its id. That message may be feed-only: nobody can guess the

@@ -133,6 +133,7 @@ fn query(iq: &RoomIq, asked: ArchiveRequest) -> Query {
         retention: retention::for_reader(existing, &jid, context),
         unread_since: membership_dates::unread_since(existing, &jid, context.now),
         trimmed: existing.trimmed(),
+        is_merged: existing.merged.is_some(),
         asked,
         fetched: None,
         history: Vec::new(),

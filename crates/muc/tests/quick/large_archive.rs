@@ -116,6 +116,7 @@ fn a_query_reads_few_messages_if_they_are_long() {
             is_non_anonymous: false,
             retention: Retention::default(),
             trimmed: Default::default(),
+            is_merged: false,
             unread_since: None,
             asked: ArchiveRequest::Messages(Box::new(Selection { with: Jid::parse(with).ok(), max, ..Selection::default() })),
         };

@@ -242,7 +242,10 @@ impl Archives {
     pub async fn read_account(&self, shard: u16, job: ArchiveJob, retention: Retention) -> Result<ReadResult, StanzaError> {
         let readers = self.own_readers(job.is_search(), job.is_count());
         let requester = Requester::local(job.account.clone());
-        let read = move |reader| job.run(&Source { reader, owner: Account(&job.account), archive: job.archive }, retention);
+        let read = move |reader| {
+            let source = Source { reader, owner: Account(&job.account), archive: job.archive, is_merged: job.is_merged };
+            job.run(&source, retention)
+        };
         self.read_for(shard, readers, &requester, read).await
     }
 
@@ -253,6 +256,7 @@ impl Archives {
                 reader: reader.clone(),
                 owner: Room { jid: &lookup.room, trimmed: PartEnds::default() },
                 archive,
+                is_merged: false,
             };
             look_up(&lookup, &both_archives(lookup.archive).map(source))
         };
@@ -263,8 +267,12 @@ impl Archives {
     pub async fn find_hidden(&self, shard: u16, FindingHidden { room, query, .. }: FindingHidden) -> Option<PartEnds> {
         let archives = both_archives(query.archive?);
         let read = move |reader: ArchiveReader| {
-            let source =
-                |archive| Source { reader: reader.clone(), owner: Room { jid: &room, trimmed: PartEnds::default() }, archive };
+            let source = |archive| Source {
+                reader: reader.clone(),
+                owner: Room { jid: &room, trimmed: PartEnds::default() },
+                archive,
+                is_merged: false,
+            };
             query.answer(&archives.map(source))
         };
         self.read(shard, &self.reading, read).await.ok().flatten()
@@ -338,15 +346,15 @@ impl Archives {
 }
 
 pub(super) fn answer_from(reader: ArchiveReader, query: &Query) -> Result<Vec<Encoded>, Unreadable> {
-    let feed_only =
-        Source { reader, owner: Room { jid: &query.room, trimmed: query.trimmed }, archive: feed_only_archive(query.archive) };
+    let owner = Room { jid: &query.room, trimmed: query.trimmed };
+    let feed_only = Source { reader, owner, archive: feed_only_archive(query.archive), is_merged: false };
     if let Some(index) = query.fetched
         && feed_only.at(index)?.is_some()
     {
         return answer(query, &feed_only);
     }
 
-    answer(query, &Source { archive: query.archive, ..feed_only })
+    answer(query, &Source { archive: query.archive, is_merged: query.is_merged, ..feed_only })
 }
 
 /// The page of an account's export after a cursor, without any retention.
@@ -356,7 +364,7 @@ pub(super) fn export_from(
     archive: u64,
     after: i64,
 ) -> Result<ExportPage, Unreadable> {
-    ExportPage::archive(&Source { reader, owner: Account(account), archive }, after, Default::default())
+    ExportPage::archive(&Source { reader, owner: Account(account), archive, is_merged: false }, after, Default::default())
 }
 
 /// A guard that aborts the process if the archive writer thread panics. Otherwise checkpoints would wait for it forever.

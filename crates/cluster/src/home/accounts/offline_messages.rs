@@ -94,7 +94,7 @@ impl Accounts {
         };
         let Some(wanted) = wanted else { return self.end_fetch(home, &account) };
 
-        let job = ArchiveJob { account: account.clone(), archive: data.archive.unwrap_or(0), wanted };
+        let job = ArchiveJob::new(&account, &data, wanted);
         self.read_for(home, Reader::Offline(account), ReadJob::Archive(job));
     }
 

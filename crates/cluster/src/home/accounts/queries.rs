@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use conclave_accounts::AccountData;
 use conclave_accounts::features::archive::OwnArchiveQuery;
 use conclave_accounts::features::direct_chats::DirectChats;
 use conclave_accounts::features::export::{ExportCursor, ExportPage};
@@ -103,6 +104,8 @@ pub struct ArchiveJob {
     pub account: BareJid,
     /// The id of its archive.
     pub archive: u64,
+    /// Whether a merge has given the archive an older part.
+    pub is_merged: bool,
     pub(super) wanted: ArchiveWanted,
 }
 
@@ -138,6 +141,10 @@ pub enum ReadResult {
 }
 
 impl ArchiveJob {
+    pub(super) fn new(account: &BareJid, data: &AccountData, wanted: ArchiveWanted) -> ArchiveJob {
+        ArchiveJob { account: account.clone(), archive: data.archive.unwrap_or(0), is_merged: data.merged.is_some(), wanted }
+    }
+
     /// Whether it counts unread messages.
     pub fn is_count(&self) -> bool {
         matches!(self.wanted, ArchiveWanted::DirectChats(_))
@@ -307,9 +314,9 @@ impl Accounts {
     /// An account without an archive gets the answer of an empty one, which needs no disk.
     fn read_archive(&mut self, home: &mut HomeContext, open: &OpenQuery, account: &BareJid, wanted: ArchiveWanted) {
         let open = Box::new(open.clone());
-        let archive = home.shard.sessions.data(account).archive;
-        let job = ArchiveJob { account: account.clone(), archive: archive.unwrap_or(0), wanted };
-        if archive.is_some() {
+        let data = home.shard.sessions.data(account);
+        let job = ArchiveJob::new(account, &data, wanted);
+        if data.archive.is_some() {
             return self.read_for_query(home, open, ReadJob::Archive(job));
         }
 

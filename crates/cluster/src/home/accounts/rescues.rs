@@ -89,8 +89,7 @@ impl Accounts {
     pub(super) fn read_for_rescue(&mut self, home: &mut HomeContext, rescue: Rescue) {
         let state = &home.shard.sessions;
         let wanted = ArchiveWanted::Expiring(OfflinePage::of_archived(state, &rescue.account, rescue.from));
-        let job =
-            ArchiveJob { account: rescue.account.clone(), archive: state.data(&rescue.account).archive.unwrap_or(0), wanted };
+        let job = ArchiveJob::new(&rescue.account, &state.data(&rescue.account), wanted);
         self.read_for(home, Reader::Rescue(rescue), ReadJob::Archive(job));
     }
 

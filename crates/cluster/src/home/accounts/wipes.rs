@@ -132,7 +132,8 @@ impl Accounts {
         let Some(archive) = search.archive() else { return self.log_wipes(home, &search.run(&InMemory(&[]))) };
 
         let account = search.account.clone();
-        let job = ArchiveJob { account: account.clone(), archive, wanted: ArchiveWanted::Wipes(Box::new(search)) };
+        let is_merged = home.shard.sessions.data(&account).merged.is_some();
+        let job = ArchiveJob { account: account.clone(), archive, is_merged, wanted: ArchiveWanted::Wipes(Box::new(search)) };
         self.read_for(home, Reader::Wipes(account), ReadJob::Archive(job));
     }
 

@@ -26,6 +26,8 @@ pub(super) struct Source<O> {
     pub reader: ArchiveReader,
     pub owner: O,
     pub archive: u64,
+    /// Whether the owner's state records a merge. The reader cannot tell if a damaged segment has the whole older part.
+    pub is_merged: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -225,7 +227,8 @@ where
 
     fn older(&self) -> Option<Self> {
         let archive = older_part(self.archive);
-        (self.reader.count(archive) > 0).then(|| Source { reader: self.reader.clone(), owner: self.owner, archive })
+        let exists = self.is_merged || self.reader.count(archive) > 0;
+        exists.then(|| Source { reader: self.reader.clone(), archive, ..*self })
     }
 
     fn has_hidden_start(&self) -> Result<bool, Unreadable> {

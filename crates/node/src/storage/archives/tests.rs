@@ -9,6 +9,7 @@ use std::sync::Arc;
 use conclave_muc::Service;
 use conclave_muc::archive::{ArchiveRequest, ArchivedMessage, Retention, Selection, Tombstone};
 use conclave_muc::effect::GroupchatMessage;
+use conclave_xmpp::archive::joined::older_part;
 use conclave_xmpp::{BareJid, Fragment, Head, Iq, IqKind, Timestamp};
 
 use super::*;
@@ -75,7 +76,12 @@ async fn said(archives: &Archives) -> Result<String, StanzaError> {
 }
 
 async fn reply(archives: &Archives, selection: Selection) -> Result<String, StanzaError> {
-    let query = Query {
+    let stanzas = archives.answer(7, query(selection), &Requester::local(room())).await?;
+    Ok(stanzas.iter().map(|stanza| format!("{stanza:?}")).collect())
+}
+
+fn query(selection: Selection) -> Query {
+    Query {
         room: room(),
         archive: 3,
         iq: Iq { head: Head { id: Some("1".into()), ..Head::default() }, kind: IqKind::Set, payloads: Vec::new() },
@@ -86,11 +92,10 @@ async fn reply(archives: &Archives, selection: Selection) -> Result<String, Stan
         history: Vec::new(),
         retention: Retention::default(),
         trimmed: Default::default(),
+        is_merged: false,
         unread_since: None,
         asked: ArchiveRequest::Messages(Box::new(Selection { max: 10, ..selection })),
-    };
-    let stanzas = archives.answer(7, query, &Requester::local(room())).await?;
-    Ok(stanzas.iter().map(|stanza| format!("{stanza:?}")).collect())
+    }
 }
 
 #[tokio::test]
@@ -172,6 +177,36 @@ async fn damage_is_found_and_named_and_old_messages_go() {
     let name = file.file_name().unwrap().to_str().unwrap().to_owned();
     assert_eq!(lacks, [(7, Lack { upto: None, damaged: vec![name] })]);
     assert!(said(&archives).await.is_err());
+}
+
+#[tokio::test]
+async fn a_query_fails_if_a_lost_segment_has_the_older_part() {
+    let (dir, archives) = start();
+    let older = ArchivedMessage { archive: older_part(3), index: 9, message: Arc::new(message(9, "old")), sender: None };
+    archives.begin(7, 0);
+    archives.keep(7, &[kept(4, "a"), kept(5, "b"), Archived::Imported(older), kept(12, "c")]);
+    let (synced, done) = oneshot::channel();
+    archives.synced(7, || synced.send(()).unwrap());
+    done.await.unwrap();
+    drop(archives);
+
+    let segment = dir.path().join("7/00000000000000000009.seg");
+    let mut bytes = std::fs::read(&segment).unwrap();
+    let text = bytes.windows(6).position(|part| part == b"<body>").unwrap();
+    bytes[text] ^= 1;
+    std::fs::write(&segment, bytes).unwrap();
+    std::fs::remove_file(segment.with_extension("idx")).unwrap();
+
+    let archives = Archives::start(dir.path().to_owned()).unwrap();
+    archives.begin(7, 12);
+    let first_message = |is_merged| Query {
+        is_merged,
+        asked: ArchiveRequest::Messages(Box::new(Selection { max: 1, ..Selection::default() })),
+        ..query(Selection::default())
+    };
+    let requester = Requester::local(room());
+    assert!(archives.answer(7, first_message(false), &requester).await.is_ok(), "this page does not touch the damage");
+    assert!(archives.answer(7, first_message(true), &requester).await.is_err());
 }
 
 #[tokio::test]

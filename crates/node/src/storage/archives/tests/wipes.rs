@@ -204,6 +204,7 @@ fn queries_begin_behind_a_trim_before_and_after_its_wipe() {
         reader: files.reader(SHARD),
         owner: Room { jid: &jid, trimmed: conclave_muc::trimming::PartEnds { live: 150, older: 0 } },
         archive: ROOM,
+        is_merged: false,
     };
     for changes in [&[][..], &[trimmed(201, 3..=150)]] {
         apply(&mut files, changes);
