@@ -6,6 +6,7 @@ mod resumption;
 
 use std::io;
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use conclave_xmpp::parser::NAMESPACES_MAX;
 use conclave_xmpp::{Element, FullJid, Jid, Parser, ParserLimits, XmlEvent, ns};
@@ -38,6 +39,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + Sync> Socket for S {}
 pub struct Connection {
     socket: Box<dyn Socket>,
     has_tls: bool,
+    /// The CAs of a client that wants TLS. A resumption verifies its server by them too.
+    roots: Option<Arc<RootCertStore>>,
     parser: Parser,
     jid: FullJid,
     /// Whether the server has closed its stream or the connection.
@@ -104,7 +107,7 @@ pub enum ConnectionError {
 impl Connection {
     /// Logs in without TLS, and binds the resource of the JID. `address` is host and port.
     pub async fn open(address: &str, jid: FullJid, password: &str, deadline: Instant) -> Result<Connection, ConnectionError> {
-        let mut connection = Connection::logged_in(address, jid, password, deadline).await?;
+        let mut connection = Connection::logged_in(address, jid, password, None, deadline).await?;
         connection.bind(deadline).await?;
         Ok(connection)
     }
@@ -118,21 +121,30 @@ impl Connection {
         roots: RootCertStore,
         deadline: Instant,
     ) -> Result<Connection, ConnectionError> {
-        let (mut connection, server) = Connection::connect(address, jid, deadline).await?;
-        let mut features = connection.open_stream(deadline).await?;
-        if features.child("starttls", ns::TLS).is_some() {
-            connection = connection.start_tls(roots, deadline).await?;
-            features = connection.open_stream(deadline).await?;
-        } else if !server.to_canonical().is_loopback() {
-            return Err(ConnectionError::NoTls);
-        }
-        connection.log_in(&features, password, deadline).await?;
+        let mut connection = Connection::logged_in(address, jid, password, Some(Arc::new(roots)), deadline).await?;
         connection.bind(deadline).await.map(|()| connection)
     }
 
-    async fn logged_in(address: &str, jid: FullJid, password: &str, deadline: Instant) -> Result<Connection, ConnectionError> {
-        let (mut connection, _) = Connection::connect(address, jid, deadline).await?;
-        let features = connection.open_stream(deadline).await?;
+    async fn logged_in(
+        address: &str,
+        jid: FullJid,
+        password: &str,
+        roots: Option<Arc<RootCertStore>>,
+        deadline: Instant,
+    ) -> Result<Connection, ConnectionError> {
+        let (mut connection, server) = Connection::connect(address, jid, deadline).await?;
+        let mut features = connection.open_stream(deadline).await?;
+
+        if let Some(roots) = &roots {
+            if features.child("starttls", ns::TLS).is_some() {
+                connection = connection.start_tls(RootCertStore::clone(roots), deadline).await?;
+                features = connection.open_stream(deadline).await?;
+            } else if !server.to_canonical().is_loopback() {
+                return Err(ConnectionError::NoTls);
+            }
+        }
+
+        connection.roots = roots;
         connection.log_in(&features, password, deadline).await?;
         Ok(connection)
     }
@@ -149,6 +161,7 @@ impl Connection {
         let connection = Connection {
             socket: Box::new(socket),
             has_tls: false,
+            roots: None,
             parser: Parser::new(LIMITS),
             jid,
             closed: false,

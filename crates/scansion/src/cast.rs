@@ -7,6 +7,8 @@ use crate::stanza_text::LineError;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScriptClient {
+    /// The line of its `[Client]`, from 1.
+    pub line: usize,
     /// The client's name in the script.
     pub name: String,
     /// The client's full address. If the script gives no resource, one is made from the name, so that the address is known before
@@ -102,7 +104,7 @@ impl Draft {
     }
 
     fn finish(self) -> Result<ScriptClient, String> {
-        let name = self.name;
+        let (line, name) = (self.line, self.name);
         let [jid, password, resource, connect_host, connect_port] = self.values;
         let missing = |key: &str| format!("client `{name}` has no `{key}`");
         let jid = Jid::parse(&jid.ok_or_else(|| missing("jid"))?).map_err(|e| format!("client `{name}`: {e}"))?;
@@ -113,7 +115,7 @@ impl Draft {
         let jid = jid.to_bare().with_resource(&resource).map_err(|e| format!("client `{name}`: {e}"))?;
         let not_a_port = |port: &str| format!("client `{name}`: connect_port `{port}` is not a port number (1-65535)");
         let connect_port = connect_port.map(|port| port.parse().map_err(|_| not_a_port(&port))).transpose()?;
-        Ok(ScriptClient { password: password.ok_or_else(|| missing("password"))?, jid, connect_host, connect_port, name })
+        Ok(ScriptClient { line, password: password.ok_or_else(|| missing("password"))?, jid, connect_host, connect_port, name })
     }
 }
 

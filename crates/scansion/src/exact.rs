@@ -12,7 +12,7 @@ use crate::ledger::{Arrivals, Fate};
 use crate::outcome::FailureReason;
 use crate::pairing::pair;
 use crate::play::{Options, Player, Seat};
-use crate::script::{Script, StepAction};
+use crate::script::{Script, ScriptStep};
 
 /// How the ids of the pings begin.
 const PING_ID: &str = "scansion-drain";
@@ -43,7 +43,9 @@ async fn ask(player: &mut Player<'_>, client: usize, round: usize) -> BTreeMap<S
     let mut open = BTreeMap::new();
     let contacts = unbound_resources(player);
     let Seat::Online(connection) = &mut player.seats[client] else { return open };
-    for (number, to) in entities(player.script, connection.jid().domain()).into_iter().chain(contacts).enumerate() {
+    for (number, to) in
+        entities(player.script, connection.jid().domain(), player.options.reads_all).into_iter().chain(contacts).enumerate()
+    {
         let id = format!("{PING_ID}-{round}-{number}");
         let ping = Element::new("iq", ns::CLIENT).with("type", "get").with("id", &id).with("to", &to);
         let ping = ping.with_child(Element::new("ping", ns::PING));
@@ -71,18 +73,15 @@ fn unbound_resources(player: &Player<'_>) -> BTreeSet<String> {
 }
 
 fn sent_by(script: &Script) -> impl Iterator<Item = &Element> {
-    let sent = script.steps.iter().filter_map(|step| match &step.act {
-        StepAction::Send(stanzas) => Some(stanzas),
-        _ => None,
-    });
-    sent.flatten()
+    script.steps.iter().flat_map(ScriptStep::sent)
 }
 
-/// The server itself, and the bare addresses on this server or at renamed domains to which the script sends.
-fn entities(script: &Script, domain: &str) -> BTreeSet<String> {
+/// The server itself, and the bare addresses on this server or at renamed domains to which the script sends. With
+/// `is_alone`, the server has no federation, so it answers for every domain.
+fn entities(script: &Script, domain: &str, is_alone: bool) -> BTreeSet<String> {
     let addresses = sent_by(script).filter_map(|stanza| Jid::parse(stanza.attribute("to")?).ok());
     let is_renamed = |jid: &Jid| script.renames.iter().any(|rename| rename.new == jid.domain());
-    let ours = |jid: &Jid| is_renamed(jid) || jid.domain() == domain || jid.domain().ends_with(&format!(".{domain}"));
+    let ours = |jid: &Jid| is_alone || is_renamed(jid) || jid.domain() == domain || jid.domain().ends_with(&format!(".{domain}"));
     let mut entities: BTreeSet<String> = addresses.filter(ours).map(|jid| jid.to_bare().as_str().to_owned()).collect();
     entities.insert(domain.to_owned());
     entities

@@ -34,10 +34,14 @@
 //! `scansion:strict` work as in scripts. Before a client disconnects, and at the end, each client pings its server and every
 //! entity that the script speaks to. So it has seen every stanza when the answers come, without waiting for a fixed time.
 //!
+//! # Faults
+//!
+//! [`play_on`] also plays the steps that `docs/drill.md` adds to the language, such as `Mara's node is killed`.
+//!
 //! # What is not here
 //!
-//! Clients use no TLS, no SCRAM and no stream management. They send no initial presence, and do not answer the server's
-//! questions. They send only what a script says.
+//! Clients use no TLS and no SCRAM, and stream management only in a script with faults. They send no initial presence, and do
+//! not answer the server's questions. They send only what a script says.
 
 pub mod block;
 mod captures;
@@ -46,6 +50,7 @@ mod domains;
 mod exact;
 pub mod expect;
 pub mod extra;
+mod fault;
 pub mod files;
 pub mod hook;
 pub mod ledger;
@@ -54,14 +59,16 @@ mod pairing;
 pub mod play;
 pub mod report;
 pub mod script;
+mod sequence;
 pub mod stanza_text;
 pub mod stream;
 pub mod target;
 
 pub use domains::Rename;
 pub use expect::Matching;
+pub use fault::{Cluster, Door, FaultKind, Victim};
 pub use hook::Hook;
 pub use outcome::{FailureReason, PlayOutcome, ScriptFailure};
-pub use play::{Options, play, play_file};
+pub use play::{Options, play, play_file, play_on};
 pub use script::{Script, ScriptError, ScriptStep, StepAction};
 pub use target::{TargetError, Targets};

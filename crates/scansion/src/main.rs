@@ -166,6 +166,7 @@ fn options(arguments: &Arguments) -> Result<Options, String> {
         silence: Duration::from_millis(arguments.silence),
         unordered: arguments.unordered,
         exact: arguments.exact,
+        reads_all: false,
         domains: arguments.domains.clone(),
         matching: if arguments.relayed { Matching::Relayed } else { Matching::AsWritten },
         allow_repeats: arguments.allow_repeats,

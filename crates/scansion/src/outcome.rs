@@ -69,6 +69,11 @@ pub enum FailureReason {
     /// The hook failed, or never ran.
     #[error("{0}")]
     Hook(String),
+    /// A fault of the script could not be injected or ended.
+    #[error("{0}")]
+    Cluster(String),
+    #[error("{client} could not resume the session: {cause}")]
+    NotResumed { client: String, cause: ConnectionError },
     /// The server sends without end.
     #[error("more than {0} stanzas arrived")]
     Flood(usize),

@@ -1,5 +1,7 @@
 //! Plays a script. The steps follow each other strictly, and each client has a connection of its own.
 
+mod faults;
+
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -12,6 +14,7 @@ use crate::domains::Rename;
 use crate::exact;
 use crate::expect::Matching;
 use crate::extra::Extra;
+use crate::fault::{Cluster, NEEDS_DRILL, NoCluster};
 use crate::hook::Hook;
 use crate::ledger::{Arrivals, Fate};
 use crate::outcome::{FailureReason, PlayOutcome, ScriptFailure};
@@ -33,6 +36,9 @@ pub struct Options {
     pub unordered: bool,
     /// Whether a stanza that no line expects is a failure.
     pub exact: bool,
+    /// Whether the clients read all stanzas before they leave, as in exact mode. The caller can then judge the ledger.
+    /// This is for a server without federation.
+    pub reads_all: bool,
     /// Another directory in which to look for `NAME.extra`.
     pub extra_dir: Option<PathBuf>,
     /// An action to run once after this step (from 1), in each play of a script.
@@ -52,6 +58,7 @@ impl Default for Options {
             silence: Duration::from_millis(500),
             unordered: false,
             exact: false,
+            reads_all: false,
             extra_dir: None,
             after_step: None,
             domains: Vec::new(),
@@ -69,12 +76,20 @@ pub async fn play_file(path: &Path, options: &Options) -> Result<PlayOutcome, Sc
 
 /// Plays a script once. At the end every client has closed its stream, even after a failure.
 pub async fn play(script: &Script, options: &Options) -> Result<PlayOutcome, ScriptError> {
+    match script.first_fault() {
+        Some(step) => Err(script.wrong(step.line, NEEDS_DRILL.to_owned())),
+        None => play_on(&mut NoCluster, script, options).await,
+    }
+}
+
+/// Like [`play`], but the script may have faults. Its clients then connect to the nodes of `cluster`, and enable resumption.
+pub async fn play_on(cluster: &mut impl Cluster, script: &Script, options: &Options) -> Result<PlayOutcome, ScriptError> {
     let extra = match options.exact {
         true => Extra::of(script, options.extra_dir.as_deref())?,
         false => Extra::default(),
     };
     let mut player = Player::new(script, options);
-    let mut failure = player.play().await;
+    let mut failure = player.play(cluster).await;
     if let Err(reason) = player.leave().await {
         failure = failure.or(Some(ScriptFailure::at_the_end(reason)));
     }
@@ -89,6 +104,8 @@ pub async fn play(script: &Script, options: &Options) -> Result<PlayOutcome, Scr
 pub(crate) enum Seat {
     Absent,
     Online(Box<Connection>),
+    /// A fault has hit the client's node, and the script has yet to let it resume.
+    Broken(Box<Connection>),
     Left,
 }
 
@@ -100,18 +117,21 @@ pub(crate) struct Player<'a> {
     /// Numbers the pings of exact mode, so that a repeated answer is not taken for a new one.
     pub ping_rounds: usize,
     captures: Captures,
+    /// In a script with faults: the node to which each client has connected last.
+    nodes: Vec<Option<usize>>,
 }
 
 impl<'a> Player<'a> {
     fn new(script: &'a Script, options: &'a Options) -> Player<'a> {
         let seats = script.clients.iter().map(|_| Seat::Absent).collect();
-        Player { script, options, seats, ledger: Arrivals::default(), ping_rounds: 0, captures: Captures::default() }
+        let nodes = vec![None; script.clients.len()];
+        Player { script, options, seats, nodes, ledger: Arrivals::default(), ping_rounds: 0, captures: Captures::default() }
     }
 
-    async fn play(&mut self) -> Option<ScriptFailure> {
+    async fn play(&mut self, cluster: &mut impl Cluster) -> Option<ScriptFailure> {
         let script = self.script;
         for (index, step) in script.steps.iter().enumerate() {
-            let mut played = self.step(step).await;
+            let mut played = self.step(step, cluster).await;
             if let (Ok(()), Some((after, hook))) = (&played, &self.options.after_step)
                 && *after == index + 1
             {
@@ -149,32 +169,45 @@ impl<'a> Player<'a> {
             }
             _ => {}
         }
-        if self.options.exact { exact::drain(self).await } else { Ok(()) }
+        self.read_all().await
     }
 
-    async fn step(&mut self, step: &ScriptStep) -> Result<(), FailureReason> {
-        match &step.act {
-            StepAction::Connect => self.connect(step.client).await,
-            StepAction::Disconnect => self.disconnect(step.client).await,
-            StepAction::Send(stanzas) => self.send(step.client, stanzas).await,
-            StepAction::Receive(expected) => {
+    async fn read_all(&mut self) -> Result<(), FailureReason> {
+        if self.options.exact || self.options.reads_all { exact::drain(self).await } else { Ok(()) }
+    }
+
+    async fn step(&mut self, step: &ScriptStep, cluster: &mut impl Cluster) -> Result<(), FailureReason> {
+        match (&step.act, step.client) {
+            (StepAction::Fault(victim, kind), _) => self.inject(victim, *kind, cluster).await,
+            (StepAction::Recover, _) => cluster.recover().await.map_err(FailureReason::Cluster),
+            (_, None) => Err(FailureReason::NotOnline),
+            (StepAction::Connect, Some(client)) if self.script.first_fault().is_some() => {
+                self.connect_resumably(client, cluster).await
+            }
+            (StepAction::Connect, Some(client)) => {
+                let address = self.options.targets.address(client, &self.script.clients[client]);
+                self.connect(client, &address).await
+            }
+            (StepAction::Resume, Some(client)) => self.resume(client, cluster).await,
+            (StepAction::Disconnect, Some(client)) => self.disconnect(client).await,
+            (StepAction::Send(stanzas), Some(client)) => self.send(client, stanzas).await,
+            (StepAction::Receive(expected), Some(client)) => {
                 for (line, stanza) in expected {
-                    self.receive(step.client, *line, stanza).await?;
+                    self.receive(client, *line, stanza).await?;
                 }
                 Ok(())
             }
-            StepAction::ReceiveNothing => self.receive_nothing(step.client).await,
+            (StepAction::ReceiveNothing, Some(client)) => self.receive_nothing(client).await,
         }
     }
 
-    async fn connect(&mut self, client: usize) -> Result<(), FailureReason> {
+    async fn connect(&mut self, client: usize, address: &str) -> Result<(), FailureReason> {
         if matches!(self.seats[client], Seat::Online(_)) {
             return Err(FailureReason::OnlineAlready);
         }
         let wanted = &self.script.clients[client];
-        let address = self.options.targets.address(client, wanted);
         let deadline = self.deadline();
-        let opened = Connection::open(&address, wanted.jid.clone(), &wanted.password, deadline).await;
+        let opened = Connection::open(address, wanted.jid.clone(), &wanted.password, deadline).await;
         let connection = opened.map_err(|error| match error {
             ConnectionError::OtherAddress { bound, wished } => FailureReason::OtherAddress { bound, wished },
             other => other.into(),
@@ -184,13 +217,11 @@ impl<'a> Player<'a> {
     }
 
     async fn disconnect(&mut self, client: usize) -> Result<(), FailureReason> {
-        if self.options.exact {
-            exact::drain(self).await?;
-        }
+        self.read_all().await?;
         let deadline = self.deadline();
         match std::mem::replace(&mut self.seats[client], Seat::Left) {
-            Seat::Online(connection) => Ok(connection.close(deadline).await?),
-            Seat::Absent | Seat::Left => Err(FailureReason::NotOnline),
+            Seat::Online(connection) => Ok(close(connection, deadline).await?),
+            Seat::Absent | Seat::Broken(_) | Seat::Left => Err(FailureReason::NotOnline),
         }
     }
 
@@ -200,6 +231,12 @@ impl<'a> Player<'a> {
             Seat::Absent => return Err(FailureReason::NotOnline),
             // In the scansion language, a client that has disconnected may still send, and nothing happens.
             Seat::Left => {}
+            Seat::Broken(connection) => {
+                for stanza in stanzas {
+                    // The connection keeps the stanza, and repeats it after the resumption.
+                    let _ = connection.send(&self.captures.filled(&without_directives(stanza)), deadline).await;
+                }
+            }
             Seat::Online(connection) => {
                 for stanza in stanzas {
                     connection.send(&self.captures.filled(&without_directives(stanza)), deadline).await?;
@@ -261,7 +298,7 @@ impl<'a> Player<'a> {
         for client in 0..self.seats.len() {
             let deadline = self.deadline();
             if let Seat::Online(connection) = std::mem::replace(&mut self.seats[client], Seat::Left)
-                && let Err(error) = connection.close(deadline).await
+                && let Err(error) = close(connection, deadline).await
             {
                 left = Err(FailureReason::Connection(error));
             }
@@ -272,4 +309,9 @@ impl<'a> Player<'a> {
     pub fn deadline(&self) -> Instant {
         Instant::now() + self.options.timeout
     }
+}
+
+async fn close(mut connection: Box<Connection>, deadline: Instant) -> Result<(), ConnectionError> {
+    connection.acknowledge();
+    connection.close(deadline).await
 }

@@ -41,6 +41,11 @@ impl PlayOutcome {
         out
     }
 
+    /// The step that failed, what was expected, and what came. `None` if the play has passed.
+    pub fn failure_report(&self) -> Option<String> {
+        self.failure.as_ref().map(|failure| fmt::from_fn(|f| self.write_failure(f, failure)).to_string())
+    }
+
     fn write_failure(&self, f: &mut fmt::Formatter<'_>, failure: &ScriptFailure) -> fmt::Result {
         let path = self.script.path.display();
         match failure.step.map(|index| (index, &self.script.steps[index])) {
@@ -48,17 +53,17 @@ impl PlayOutcome {
             None => writeln!(f, "{path}: after the last step")?,
         }
         writeln!(f, "  {}", failure.reason)?;
-        match (&failure.reason, failure.step) {
-            (FailureReason::NotReceived { expected, waited, closed, .. }, Some(index)) => {
+        match (&failure.reason, failure.step.and_then(|index| self.script.steps[index].client)) {
+            (FailureReason::NotReceived { expected, waited, closed, .. }, Some(client)) => {
                 match closed {
                     Some(error) => writeln!(f, "  because {error}")?,
                     None => writeln!(f, "  within {} ms", waited.as_millis())?,
                 }
                 writeln!(f, "  expected:\n{}", indented(&pretty(expected), 4))?;
-                self.write_received(f, self.script.steps[index].client, Some(expected))
+                self.write_received(f, client, Some(expected))
             }
             (FailureReason::NotExact { stale, .. }, _) => self.write_not_exact(f, stale),
-            (_, Some(index)) => self.write_received(f, self.script.steps[index].client, None),
+            (_, Some(client)) => self.write_received(f, client, None),
             (_, None) => Ok(()),
         }
     }

@@ -7,6 +7,7 @@ use conclave_xmpp::{Element, FullJid};
 use crate::block::{Block, blocks, is_comment};
 use crate::cast::{Cast, ScriptClient};
 use crate::domains::{Rename, renamed};
+use crate::fault::{self, FaultKind, Victim};
 use crate::stanza_text::{LineError, stanzas};
 
 /// A `.scs` file.
@@ -25,15 +26,15 @@ pub struct Script {
     pub renames: Vec<Rename>,
 }
 
-/// One thing that a client does or sees.
+/// One thing that a client does or sees, or that happens to a node.
 #[derive(Clone, Debug)]
 pub struct ScriptStep {
     /// The line on which it begins, from 1.
     pub line: usize,
     /// The text of that line.
     pub text: String,
-    /// The client of the step, as an index into [`Script::clients`].
-    pub client: usize,
+    /// The client of the step, as an index into [`Script::clients`]. `None` if the step is about nodes.
+    pub client: Option<usize>,
     pub act: StepAction,
 }
 
@@ -49,6 +50,11 @@ pub enum StepAction {
     Receive(Vec<(usize, Element)>),
     /// Makes sure that nothing comes for a while.
     ReceiveNothing,
+    /// Resumes the session (XEP-0198) at another node.
+    Resume,
+    Fault(Victim, FaultKind),
+    /// Ends all faults.
+    Recover,
 }
 
 /// Why a script cannot be played.
@@ -89,6 +95,26 @@ impl Script {
     pub fn names(&self) -> Vec<(&str, &FullJid)> {
         names(&self.clients)
     }
+
+    /// The first step that needs a [`Cluster`](crate::Cluster).
+    pub fn first_fault(&self) -> Option<&ScriptStep> {
+        self.steps.iter().find(|step| matches!(step.act, StepAction::Resume | StepAction::Fault(..) | StepAction::Recover))
+    }
+
+    /// The error for a line of this script.
+    pub fn wrong(&self, line: usize, what: String) -> ScriptError {
+        ScriptError::Wrong { path: self.path.clone(), line, what }
+    }
+}
+
+impl ScriptStep {
+    /// The stanzas that the step sends.
+    pub fn sent(&self) -> &[Element] {
+        match &self.act {
+            StepAction::Send(stanzas) => stanzas,
+            _ => &[],
+        }
+    }
 }
 
 impl LineError {
@@ -112,17 +138,22 @@ fn names(clients: &[ScriptClient]) -> Vec<(&str, &FullJid)> {
 
 fn step(block: &Block<'_>, clients: &[ScriptClient]) -> Result<ScriptStep, LineError> {
     let fault = |what: String| LineError { line: block.line, what };
-    let (client, rest) = whose(block.head, clients).ok_or_else(|| fault(no_client(block.head, clients)))?;
+    let Some((client, rest)) = whose(block.head, clients) else {
+        let act = fault::parse(block.head, clients).unwrap_or_else(|| Err(no_client(block.head, clients))).map_err(fault)?;
+        return Ok(ScriptStep { line: block.line, text: block.head.to_owned(), client: None, act: alone(block, "", act)? });
+    };
+
     let (verb, after) = verb(rest);
     let act = match verb {
         "connects" => alone(block, after, StepAction::Connect)?,
         "disconnects" => alone(block, after, StepAction::Disconnect)?,
+        "resumes" => alone(block, after, StepAction::Resume)?,
         "receives" if after == "nothing" => alone(block, "", StepAction::ReceiveNothing)?,
         "sends" => StepAction::Send(written(block, after, clients)?.into_iter().map(|(_, stanza)| stanza).collect()),
         "receives" => StepAction::Receive(written(block, after, clients)?),
         other => return Err(fault(format!("unknown action `{other}`; use `connects`, `disconnects`, `sends:` or `receives:`"))),
     };
-    Ok(ScriptStep { line: block.line, text: block.head.to_owned(), client, act })
+    Ok(ScriptStep { line: block.line, text: block.head.to_owned(), client: Some(client), act })
 }
 
 /// The client whose name begins the line, and the rest of the line. The longest name wins, so `Anna's phone` is not taken for

@@ -52,8 +52,11 @@ Anna's phone receives: <presence/>
 Anna disconnects
 ";
     let script = parse_below_head(steps).expect("a script");
-    let shown: Vec<String> =
-        script.steps.iter().map(|step| format!("{}: {} {:?}", step.line, script.clients[step.client].name, step.act)).collect();
+    let shown: Vec<String> = script
+        .steps
+        .iter()
+        .map(|step| format!("{}: {} {:?}", step.line, script.clients[step.client.unwrap()].name, step.act))
+        .collect();
     expect![[r#"
         11: Anna Connect
         15: Anna's phone Connect
@@ -70,7 +73,8 @@ fn the_longest_name_wins() {
     let client = |name: &str| format!("[Client] {name}\njid: a@one.example\npassword: x\n");
     let text = [client("Anna"), client("Anna sends"), "--\nAnna sends connects\nAnna sends: <a/>\n".to_owned()].concat();
     let script = Script::parse(Path::new("t.scs"), &text).expect("a script");
-    let shown: Vec<(usize, bool)> = script.steps.iter().map(|step| (step.client, step.act == StepAction::Connect)).collect();
+    let shown: Vec<(usize, bool)> =
+        script.steps.iter().map(|step| (step.client.unwrap(), step.act == StepAction::Connect)).collect();
     assert_eq!(shown, [(1, true), (0, false)]);
 }
 

@@ -1,8 +1,8 @@
 //! Reads written stanzas as if they came in a stream.
 
 use conclave_client::LIMITS;
-use conclave_xmpp::Element;
 use conclave_xmpp::parser::{Parser, XmlEvent};
+use conclave_xmpp::{Element, StreamError};
 
 use crate::expect::SCANSION;
 
@@ -40,10 +40,14 @@ impl IncomingStream {
 
     /// The next part that has been pushed completely. The error says what is wrong with the XML.
     pub fn read(&mut self) -> Result<Option<Incoming>, String> {
-        Ok(self.parser.next().map_err(|error| error.to_string())?.map(|event| match event {
+        Ok(self.parser.next().map_err(explain)?.map(|event| match event {
             XmlEvent::StreamOpen(_) => Incoming::Opened,
             XmlEvent::Element(element) => Incoming::Stanza(element),
             XmlEvent::StreamClose => Incoming::Closed,
         }))
     }
+}
+
+fn explain(error: StreamError) -> String {
+    error.text.as_ref().map_or_else(|| error.to_string(), |text| format!("invalid XML: {text}"))
 }

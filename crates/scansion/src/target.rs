@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 
 use crate::cast::ScriptClient;
+use crate::fault::Door;
 
 /// RFC 6120 §14.7: the default port of a server.
 const C2S_PORT: u16 = 5222;
@@ -43,6 +44,10 @@ impl Targets {
             Some(wrong) => Err(TargetError::Address(wrong.clone())),
             None => Ok(Targets { addresses, rotation: 0 }),
         }
+    }
+
+    pub fn of_doors(doors: impl IntoIterator<Item = Door>) -> Targets {
+        Targets { addresses: doors.into_iter().map(|door| door.address).collect(), rotation: 0 }
     }
 
     /// Takes the addresses from the file that `conclave dev` writes: a list of nodes, each with its `c2s`.

@@ -53,7 +53,7 @@ impl Connection {
     /// old connection afterwards.
     pub async fn resume(&self, address: &str, password: &str, deadline: Instant) -> Result<Connection, ConnectionError> {
         let mut counts = self.counts.clone().ok_or(ConnectionError::NotResumed)?;
-        let mut next = Connection::logged_in(address, self.jid.clone(), password, deadline).await?;
+        let mut next = Connection::logged_in(address, self.jid.clone(), password, self.roots.clone(), deadline).await?;
         let resume = Element::new("resume", ns::SM).with("previd", &counts.token).with("h", &counts.received.to_string());
         next.send(&resume, deadline).await?;
         match next.awaited("resume the session", deadline).await? {
@@ -64,6 +64,15 @@ impl Connection {
         counts.unacknowledged.iter().for_each(|stanza| next.queue(stanza));
         next.counts = Some(counts);
         next.write("", deadline).await.map(|()| next)
+    }
+
+    /// Acknowledges all received stanzas with the next write. At the end of a session, the server returns unacknowledged messages
+    /// to their senders.
+    pub fn acknowledge(&mut self) {
+        if let Some(counts) = &self.counts {
+            let answer = Element::new("a", ns::SM).with("h", &counts.received.to_string());
+            self.queue(&answer.to_string());
+        }
     }
 
     /// Inflates the count of received stanzas by `more`, to imitate a faulty client.
@@ -87,10 +96,7 @@ impl Connection {
         let Some(counts) = &mut self.counts else { return Ok(Some(element)) };
         match (element.name(), element.namespace()) {
             ("a", ns::SM) => counts.acknowledge(&element)?,
-            ("r", ns::SM) => {
-                let answer = Element::new("a", ns::SM).with("h", &counts.received.to_string());
-                self.queue(&answer.to_string());
-            }
+            ("r", ns::SM) => self.acknowledge(),
             (_, namespace) => {
                 counts.received += usize::from(namespace == ns::CLIENT);
                 return Ok(Some(element));
