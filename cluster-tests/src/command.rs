@@ -9,7 +9,6 @@ use clap::{Args, Parser, Subcommand};
 
 use crate::arena::faults::Class;
 use crate::arena::operator::{Operator, Plan};
-use crate::arena::runner::failover::kill_halfway;
 use crate::arena::runner::upgrade::scenarios::hold_through_upgrade;
 use crate::arena::runner::{self, Order, Programs, Row, Series, nodes_for, upgrade_and_judge};
 use crate::traffic::Profile;
@@ -28,14 +27,6 @@ struct Chaos {
 
 #[derive(Subcommand, Debug)]
 enum Command {
-    /// Plays scenarios on three nodes, and kills the room's home halfway through each. The clients must not notice.
-    Failover {
-        /// Scenario files, or directories of them. Defaults to four scenarios of `spec/`.
-        scenarios: Vec<PathBuf>,
-        /// The program under test. Defaults to the one built with this program.
-        #[arg(long)]
-        program: Option<PathBuf>,
-    },
     /// Runs one test with a cluster, clients and faults, and checks the invariants.
     Run(RunArguments),
     /// Runs tests with consecutive seeds for a given time.
@@ -205,7 +196,6 @@ struct SimulateArguments {
 /// The program `chaos`. Fails unless everything that was judged passed.
 pub fn chaos() -> ExitCode {
     let all_passed = match Chaos::parse().command {
-        Command::Failover { scenarios, program } => said(kill_halfway(&program.unwrap_or_else(built_program), &scenarios)),
         Command::Run(arguments) => run(&arguments),
         Command::Soak(SoakArguments { long, seed, runs, traffic, series, abreast, common }) => {
             let seeds = seed..seed.saturating_add(runs.unwrap_or(u64::MAX));

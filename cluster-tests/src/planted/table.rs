@@ -241,9 +241,18 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[Proof::Test { promise: "I17", command: "--test slow is_not_ended" }],
     },
     Planted {
+        name: "frame-doubled",
+        what: "An edge delivers the messages of every seventh frame twice.",
+        proofs: &[Proof::Test { promise: "I2", command: "--test slow planted::drills::" }],
+    },
+    Planted {
         name: "frame-dropped",
         what: "An edge loses every 97th frame, and treats it as delivered.",
-        proofs: &[simulated("a_crowd_talks_while_the_home_changes_and_streams_break", 0, "I2"), judged(Chat, 1, "I2")],
+        proofs: &[
+            simulated("a_crowd_talks_while_the_home_changes_and_streams_break", 0, "I2"),
+            judged(Chat, 1, "I2"),
+            Proof::Test { promise: "I2", command: "--test slow planted::drills::" },
+        ],
     },
     Planted {
         name: "gap-pull-off",

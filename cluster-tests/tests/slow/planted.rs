@@ -2,6 +2,7 @@
 //! that invariant broken. Without the bug, the same seed finds nothing.
 
 mod checkers;
+mod drills;
 mod operator;
 
 use std::collections::BTreeSet;

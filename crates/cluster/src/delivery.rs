@@ -114,6 +114,12 @@ pub enum RoomEvent {
     },
 }
 
+impl RoomEvent {
+    pub(crate) fn is_message(&self) -> bool {
+        matches!(self, RoomEvent::Send { views: Views::Same(stanza), .. } if stanza.name == StanzaName::Message)
+    }
+}
+
 /// A stanza, encoded once for each view that a receiver needs.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Views {

@@ -286,6 +286,9 @@ impl<H: Clone> Edge<H> {
         let unwanted = reply.filter(|reply| !reply.is_wanted);
         for (room, parts) in &frame.sections {
             let parts = parts.iter().filter(|part| unwanted.is_none_or(|reply| reply.in_room(part).is_none()));
+            if planted::doubles_frame(frame.index) {
+                self.deliver_room(room, parts.clone().filter(|part| part.is_message()), true, sessions, out);
+            }
             self.deliver_room(room, parts, frame.index.is_some(), sessions, out);
         }
 

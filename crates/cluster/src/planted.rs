@@ -70,6 +70,8 @@ switch::bugs! {
         JudgedByCommitted = "judged-by-committed",
         /// Planted bug: an edge sometimes drops a frame, but counts it as applied.
         FrameDropped = "frame-dropped",
+        /// Planted bug: an edge sometimes delivers the messages of a frame twice.
+        FrameDoubled = "frame-doubled",
         /// Planted bug: a ring keeps only four frames, and does not report that older frames are missing.
         RingTooShort = "ring-too-short",
         /// Planted bug: an edge is told that its missed frames are lost, although other replicas still have them.
@@ -192,6 +194,11 @@ pub(crate) fn loses_frame() -> bool {
 #[cfg(not(debug_assertions))]
 pub(crate) const fn loses_frame() -> bool {
     is(Bug::FrameDropped)
+}
+
+/// Planted bug: with `Bug::FrameDoubled`, returns true for every seventh frame.
+pub(crate) fn doubles_frame(index: Option<u64>) -> bool {
+    is(Bug::FrameDoubled) && index.is_some_and(|index| index % 7 == 0)
 }
 
 /// Planted bug: with `Bug::AcknowledgeBeforeCommit`, applies the proposals in flight as if they were committed.

@@ -8,6 +8,7 @@
 #[macro_use]
 mod macros;
 
+mod behaviour;
 mod complaint;
 mod contradictions;
 mod draft;
@@ -41,6 +42,7 @@ use std::path::{Path, PathBuf};
 
 use draft::Draft;
 
+pub use behaviour::Behaviour;
 pub use complaint::SettingsError;
 pub use encoding::{EncodingError, decode_text};
 pub use environment::variable_of;

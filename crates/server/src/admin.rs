@@ -18,6 +18,7 @@ mod feed;
 pub mod identity;
 pub mod listener;
 pub mod message_json;
+pub(crate) mod node_command;
 pub mod node_states;
 mod operation;
 pub mod operations;

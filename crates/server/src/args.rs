@@ -41,7 +41,7 @@ impl Serve {
     }
 }
 
-/// The arguments of `conclave dev`. `conclave demo` makes its own, to start the same nodes.
+/// The arguments of `conclave dev`.
 #[derive(Args, Debug)]
 #[group(skip)]
 pub struct DevArgs {
@@ -70,9 +70,6 @@ pub struct DevArgs {
     /// is then conclave-dev-SERVER by default
     #[arg(long, value_name = "SERVER")]
     pub behind: Option<DevHost>,
-    /// Makes the nodes log only errors.
-    #[arg(skip)]
-    pub quiet: bool,
 }
 
 /// The servers that `conclave dev` can start as the host of its nodes.

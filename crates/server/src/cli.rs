@@ -9,6 +9,7 @@ mod bulk;
 pub mod certificate;
 pub mod cluster;
 pub mod disk;
+pub mod drill;
 pub mod effect;
 mod events;
 pub mod file;
@@ -37,7 +38,8 @@ use tokio::runtime::Runtime;
 
 use crate::admin::call::{CliError, obey};
 use crate::admin::operations::upkeep::Reload;
-use crate::dev::{self, demo};
+use crate::dev;
+use crate::drill::demo;
 use args::Command;
 use program::serve_node;
 
@@ -46,6 +48,7 @@ fn run_command(command: Command, out: &mut impl Write) -> Result<(), Box<dyn Err
         Command::Serve(serve) => serve_node(&serve)?,
         Command::Dev { dev, log } => Runtime::new()?.block_on(dev::run(dev, log))?,
         Command::Demo => Runtime::new()?.block_on(demo::run())?,
+        Command::Drill(asked) => drill::run(&asked)?,
         Command::Prepare(asked) => prepare::run(&asked, out)?,
         Command::Setup(asked) => setup::run(&asked, out)?,
         Command::Cluster(asked) => cluster::run(&asked, out)?,

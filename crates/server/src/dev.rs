@@ -3,7 +3,6 @@
 mod balancer;
 mod banner;
 pub(crate) mod certificates;
-pub mod demo;
 mod error;
 pub(crate) mod members;
 mod node;
@@ -14,6 +13,7 @@ mod probe;
 mod prosody;
 mod setup;
 mod supervisor;
+pub(crate) mod throwaway;
 
 use std::fs::{DirBuilder, File, OpenOptions};
 use std::io;
@@ -54,7 +54,7 @@ const PASSWORD: &str = "password";
 /// on one machine.
 const LOG: &str = "warn,conclave_raft::node=error,conclave_raft::transport=error,conclave_server::cluster=error,conclave_server::open_files=error";
 
-/// The log filter for [`DevArgs::quiet`], and for nodes that are stopping.
+/// The log filter for nodes that are stopping.
 const LOG_QUIET: &str = "error";
 
 /// The nodes of a local cluster. Dropping this kills their processes.
@@ -131,9 +131,8 @@ impl Nodes {
         places.iter().try_for_each(|place| data_directory::check(&place.dir)).map_err(DevError::Members)?;
         members::prepare(&places)?;
         let mut host = prosody.map(|program| Prosody::spawn(&program, &dir, &places[0], dev)).transpose()?;
-        let usual = if dev.quiet { LOG_QUIET } else { LOG };
         // Use the default log filter only if `CONCLAVE_LOG` is unset, because the nodes inherit that variable.
-        let launcher = Launcher::new(log.or_else(|| std::env::var_os(variable_of("log")).is_none().then_some(usual)))?;
+        let launcher = Launcher::new(log.or_else(|| std::env::var_os(variable_of("log")).is_none().then_some(LOG)))?;
         places.iter().try_for_each(|place| node::write_settings(place, dev, &certificates, host.as_ref()))?;
         let mut running = places.iter().map(|place| launcher.spawn(place)).collect::<Result<Vec<Node>, DevError>>()?;
         // Wait for all nodes together, because none is ready before a majority runs.

@@ -8,6 +8,7 @@ pub mod cli;
 mod complaint;
 pub mod coturn;
 pub mod dev;
+mod drill;
 pub mod http;
 mod open_rooms;
 mod restart;

@@ -20,7 +20,7 @@ pub struct Dev {
     // Declared before `dir`, so that the process is killed before its directory is removed.
     process: KillOnDrop,
     _log: KeptLog,
-    program: Program,
+    pub(crate) program: Program,
     pub dir: TempDir,
 }
 

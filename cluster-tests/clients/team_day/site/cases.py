@@ -6,6 +6,8 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
+from peers.lab import ROOT
+
 from ..dino import Dino
 from ..gajim import Gajim
 from ..meeting import Meeting
@@ -13,11 +15,15 @@ from ..waiting import until
 from .internet import OWN_ADDRESS, certificates_issued
 from .later import later
 from .mistakes import DATA, fails, mistakes
+from .page import code_blocks
 from .spam import spam
 from .team_site import ROOM, Site, enter
 from .web_chat import WebChat, Witness
 
 CLIENT_PORTS = 443, 5222, 5223
+
+# Parts of the three commands of docs/drill.md that the case `drill` runs.
+DRILLS = "examples/drills", "--live\n", "--kill"
 
 Outage = Callable[[Site, Meeting], None]
 
@@ -81,6 +87,25 @@ def replace_first_disk(site: Site) -> None:
     print("  the wiped machine has founded nothing, and has joined again")
 
 
+def drill(site: Site) -> None:
+    """Runs the commands of docs/drill.md, whose clients find the machines by DNS."""
+    site.first.run(site.installation())
+    page = (ROOT / "docs/drill.md").read_text()
+    examples, talk, kills = (next(block for block in code_blocks(page) if part in block) for part in DRILLS)
+
+    assert "talk: passed" in site.first.run(talk)
+    site.grow()
+    site.second.run("conclave cluster wait")
+
+    printed = site.second.run(f"{kills.strip()} --yes")
+    assert printed.count("resumed within") == 3 and "4 passed, 0 failed" in printed, printed
+    assert "drill" not in site.first.run("conclave user list; conclave room list; conclave trash list")
+    print("  each machine has gone down under a live drill")
+
+    site.third.run(examples)
+    print("  the package's examples pass")
+
+
 def with_apps(outage: Outage, site: Site) -> None:
     ada = site.found()
     site.grow()
@@ -127,4 +152,5 @@ def power(site: Site, meeting: Meeting) -> None:
 
 
 CASES: dict[str, Callable[[Site], None]] = {"manual": manual, "mistakes": mistakes, "later": later, "spam": spam}
+CASES |= {"drill": drill}
 CASES |= {outage.__name__: partial(with_apps, outage) for outage in (roll, kill, cut, power)}

@@ -12,7 +12,7 @@ class Page:
         steps = re.findall(r"(?m)^## \d", TEXT)
         assert len(steps) == 3, f"the page has {len(steps)} steps"
 
-        self.blocks: list[str] = re.findall(r"(?s)```sh\n(.*?)```", TEXT)
+        self.blocks = code_blocks(TEXT)
         self.unused = set(self.blocks)
 
     def block(self, part: str) -> str:
@@ -22,6 +22,10 @@ class Page:
 
         self.unused.discard(block)
         return block.strip()
+
+
+def code_blocks(page: str) -> list[str]:
+    return re.findall(r"(?s)```sh\n(.*?)```", page)
 
 
 def public_tcp_ports() -> list[str]:

@@ -13,8 +13,8 @@ use crate::traffic::client::SERVER;
 /// These cannot change a cluster: they write files for a new one, or run one of their own.
 const WITHOUT_CLUSTER: [&str; 5] = ["dev", "demo", "prepare", "setup", "generate"];
 
-/// These start and stop nodes, so each run or a step of its own plays them.
-const OF_OTHER_STEPS: [&str; 3] = ["serve", "cluster roll", "backup salvage"];
+/// These start and stop nodes, so each run, a step or a test of its own plays them.
+const OF_OTHER_STEPS: [&str; 4] = ["serve", "cluster roll", "drill", "backup salvage"];
 
 /// With these, the operator accepts a loss, an outage or new readers. I38 is about all other commands and flags.
 const FORCED: [&str; 9] = [

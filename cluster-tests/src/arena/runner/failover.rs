@@ -1,13 +1,12 @@
 //! Kills or freezes the home of a scenario's room right after a step. The scenario must still pass, in exact mode.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_scansion::{FailureReason, Hook, Options, Script, StepAction, Targets, files};
+use conclave_scansion::{FailureReason, Hook, Options, Script, ScriptStep, Targets};
 use conclave_xmpp::Jid;
 use tokio::runtime::Runtime;
-use tokio::signal::ctrl_c;
 use tokio::sync::Notify;
 use tokio::task::spawn_blocking;
 
@@ -21,14 +20,6 @@ const FROZEN: Duration = Duration::from_secs(3);
 
 /// Sometimes the shard changes its home by itself in the middle of a play. Such a play tests nothing, and is tried again.
 const TRIES_MAX: usize = 3;
-
-/// The scenarios of `spec/` that `chaos failover` plays by default.
-const DEFAULT_SCENARIOS: [&str; 4] = [
-    "xep-0045/7.2.5-password.scs",
-    "xep-0045/7.4-message-to-all.scs",
-    "xep-0045/8.2-kicking-an-occupant.scs",
-    "xep-0045/9.1-banning-a-user.scs",
-];
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Fault {
@@ -51,61 +42,9 @@ enum Attempt {
     Inconclusive(String),
 }
 
-/// Plays the scenarios in these files and directories, each with a kill after half of its steps. Prints the results, and
-/// returns whether all passed.
-pub fn kill_halfway(program: &Path, paths: &[PathBuf]) -> Result<bool, String> {
-    let scripts = read_scripts(paths)?;
-    let ground = Ground::new(&program.to_string_lossy(), 3);
-
-    // Ctrl-C also stops the nodes, which ends the play. This process must outlive them to remove their directories.
-    let runtime = Runtime::new().map_err(|error| error.to_string())?;
-    let interrupt = runtime.spawn(async { ctrl_c().await.inspect(|()| eprintln!("waiting for the nodes to stop")) });
-
-    let mut failed = 0;
-    for script in &scripts {
-        let name = script.path.file_stem().unwrap_or_default().display();
-        let steps = script.steps.len();
-        let step = steps.div_ceil(2);
-        let case = Case { script: script.path.clone(), step, fault: Fault::Kill };
-
-        let played = case.play(&ground);
-        if interrupt.is_finished() {
-            return Err("interrupted".to_owned());
-        }
-
-        match played {
-            Ok(home) => println!("{name}: killed node {home} after step {step} of {steps}: passed"),
-            Err(report) => {
-                println!("{name}: FAILED with a kill planned after step {step} of {steps}: {report}");
-                failed += 1;
-            }
-        }
-    }
-
-    println!("{} passed, {failed} failed", scripts.len() - failed);
-    Ok(failed == 0)
-}
-
-fn read_scripts(paths: &[PathBuf]) -> Result<Vec<Script>, String> {
-    let defaults = DEFAULT_SCENARIOS.map(|name| spec().join(name));
-    let paths = if paths.is_empty() { &defaults[..] } else { paths };
-
-    let mut scripts = Vec::new();
-    for path in paths {
-        let found = files::scripts(path).map_err(|error| error.to_string())?;
-        if found.is_empty() {
-            return Err(format!("{} has no scenarios (*.scs)", path.display()));
-        }
-        for file in found {
-            scripts.push(Script::read(&file).map_err(|error| error.to_string())?);
-        }
-    }
-    Ok(scripts)
-}
-
 impl Case {
-    /// Plays on a new cluster each time, until the home did not move by itself. Returns the node that the fault hit.
-    pub fn play(&self, ground: &Ground) -> Result<u32, String> {
+    /// Plays on a new cluster each time, until the home did not move by itself.
+    pub fn play(&self, ground: &Ground) -> Result<(), String> {
         let script = Script::read(&self.script).map_err(|error| error.to_string())?;
         let room = room_of(&script)?;
         let runtime = Runtime::new().map_err(|error| error.to_string())?;
@@ -117,7 +56,7 @@ impl Case {
             let home = Arc::new(Home { arena, room: room.clone(), node, frozen: Notify::new() });
 
             match runtime.block_on(self.play_once(&script, &home)) {
-                Ok(Attempt::Passed) => return Ok(node),
+                Ok(Attempt::Passed) => return Ok(()),
                 Ok(Attempt::Inconclusive(why)) => moved = why,
                 Err(report) => {
                     let logs: String = home.arena.nodes_ever().into_iter().map(|node| home.arena.said(node)).collect();
@@ -208,11 +147,8 @@ fn home_of(arena: &Arena, room: &str) -> Result<u32, String> {
 
 /// The first room that the script speaks to.
 pub fn room_of(script: &Script) -> Result<String, String> {
-    let sent = script.steps.iter().filter_map(|step| match &step.act {
-        StepAction::Send(stanzas) => Some(stanzas),
-        _ => None,
-    });
-    let addresses = sent.flatten().filter_map(|stanza| Jid::parse(stanza.attribute("to")?).ok());
+    let sent = script.steps.iter().flat_map(ScriptStep::sent);
+    let addresses = sent.filter_map(|stanza| Jid::parse(stanza.attribute("to")?).ok());
     let room = addresses.map(|jid| jid.to_bare()).find(|jid| jid.domain() == SERVICE && jid.local().is_some());
     room.map(|room| room.as_str().to_owned()).ok_or_else(|| format!("{} speaks to no room at {SERVICE}", script.path.display()))
 }

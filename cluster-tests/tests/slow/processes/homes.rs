@@ -1,9 +1,6 @@
 //! The home of a scenario's room is killed or frozen right after a step. The scenario still passes, in exact mode.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::mpsc;
 use std::thread;
 
 use cluster_tests::arena::Ground;
@@ -11,11 +8,9 @@ use cluster_tests::arena::runner::failover::{Case, Fault};
 use cluster_tests::arena::runner::upgrade::scenarios::given_scenarios;
 use cluster_tests::dice::Dice;
 use conclave_scansion::Script;
-use conclave_testkit::SET_UP_TIMED_OUT;
+use conclave_testkit::{Execute, Program, SET_UP_TIMED_OUT};
 
 use super::{PROGRAM, spec};
-
-const CHAOS: &str = env!("CARGO_BIN_EXE_chaos");
 
 /// Scenarios of `spec/`, one of each kind, for the short selection. They have several clients, and no step that depends on time.
 const OURS: [&str; 16] = [
@@ -42,72 +37,43 @@ const SEED: u64 = 45;
 
 #[test]
 fn killed_after_a_step_is_not_noticed() {
-    play_all(&cases(Fault::Kill, 3), &Ground::new(PROGRAM, 3), 1);
+    play_all(&cases(Fault::Kill, 3));
 }
 
 #[test]
 fn frozen_after_a_step_is_not_noticed() {
-    play_all(&cases(Fault::Freeze, 1), &Ground::new(PROGRAM, 3), 1);
+    play_all(&cases(Fault::Freeze, 1));
 }
 
+/// Each script has a cluster of its own, so they play side by side.
 #[test]
 fn killed_after_any_step_of_the_given_scenarios_is_not_noticed() {
     let mut scripts = given_scenarios().unwrap();
     if scripts.is_empty() {
         scripts.push(spec().join(OURS[0]));
     }
-    let cases: Vec<Case> = scripts.into_iter().flat_map(|script| every_step(script, Fault::Kill)).collect();
 
-    // Each case forms a cluster, and one shard forms soonest.
-    play_all(&cases, &Ground::new(PROGRAM, 3).with("CONCLAVE_SHARDS", "1"), 4);
-}
+    // With one shard, a restarted node is back soonest.
+    let settings = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&settings, "shards = 1\n").unwrap();
 
-#[test]
-fn chaos_failover_prints_what_the_readme_shows() {
-    let output = Command::new(CHAOS).arg("failover").output().unwrap();
-    let printed = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success(), "{printed}{}", String::from_utf8_lossy(&output.stderr));
-
-    // Any node can be the home.
-    let normalised = |text: &str| text.replace("node 2", "node 1").replace("node 3", "node 1");
-    let readme = std::fs::read_to_string(spec().join("../README.md")).unwrap();
-    assert!(normalised(&readme).contains(&normalised(&format!("```text\n{printed}```"))), "{printed}");
-}
-
-#[test]
-fn chaos_failover_fails_if_an_expected_stanza_differs() {
-    let scenario = std::fs::read_to_string(spec().join("xep-0045/8.2-kicking-an-occupant.scs")).unwrap();
-    let dir = tempfile::tempdir().unwrap();
-    // Expects the status code of a ban.
-    std::fs::write(dir.path().join("wrong.scs"), scenario.replace("307", "301")).unwrap();
-
-    let output = Command::new(CHAOS).arg("failover").arg(dir.path()).output().unwrap();
-
-    let printed = String::from_utf8_lossy(&output.stdout);
-    assert!(!output.status.success(), "{printed}");
-    assert!(printed.contains("code='301'"), "{printed}");
-    assert!(printed.ends_with("0 passed, 1 failed\n"), "{printed}");
-}
-
-/// Plays the cases on `abreast` clusters at a time.
-fn play_all(cases: &[Case], ground: &Ground, abreast: usize) {
-    let next = AtomicUsize::new(0);
-    let (failures, collected) = mpsc::channel();
-    let play_remaining = || {
-        while let Some(case) = cases.get(next.fetch_add(1, Ordering::Relaxed)) {
-            if let Err(report) = case.play(ground) {
-                failures.send(format!("{case:?}: {report}")).unwrap();
-            }
-        }
+    let drill = |script: &Path| {
+        let printed = Program(PROGRAM).command(&["drill", "--settings"]).arg(settings.path()).arg(script).execute().success();
+        assert!(printed.ends_with(&format!("{} passed, 0 failed\n", steps(script) + 1)), "{printed}");
     };
     thread::scope(|scope| {
-        for _ in 0..abreast {
-            scope.spawn(play_remaining);
+        for script in &scripts {
+            scope.spawn(|| drill(script));
         }
     });
+}
+
+fn play_all(cases: &[Case]) {
+    let ground = Ground::new(PROGRAM, 3);
+    let failure = |case: &Case| case.play(&ground).err().map(|report| format!("{case:?}: {report}"));
+    let mut failed: Vec<String> = cases.iter().filter_map(failure).collect();
 
     // CI decides by the first line whether to repeat the test, so a real failure must come first.
-    let mut failed: Vec<String> = collected.try_iter().collect();
     failed.sort_by_key(|report| report.contains(SET_UP_TIMED_OUT));
     assert!(failed.is_empty(), "{} of {} failed: {}", failed.len(), cases.len(), failed.join("\n"));
 }

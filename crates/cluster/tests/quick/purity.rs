@@ -97,7 +97,10 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("conclave-scansion", &["client", "xmpp"]),
     ("conclave-node", &["accounts", "archive", "cluster", "config", "files", "logins", "muc", "raft", "segments", "xmpp"]),
     ("conclave-streams", &["accounts", "cluster", "config", "muc", "node", "xmpp"]),
-    ("conclave-server", &["accounts", "client", "cluster", "config", "logins", "muc", "node", "raft", "streams", "xmpp"]),
+    (
+        "conclave-server",
+        &["accounts", "client", "cluster", "config", "logins", "muc", "node", "raft", "scansion", "streams", "xmpp"],
+    ),
 ];
 
 #[test]
@@ -136,9 +139,7 @@ fn no_rule_of_a_room_is_in_a_crate_with_io() {
     let words = ["Affiliation::", "Role::", "muc::Status", "muc#admin", "muc#owner", "MUC_ADMIN", "MUC_OWNER"];
     let mut found = Vec::new();
     let folders = ["node", "streams", "server"].map(|name| workspace().join("crates").join(name).join("src"));
-    // The demo's clients speak the protocol, as any client does.
-    let is_demo = |path: &PathBuf| path.to_string_lossy().contains("src/dev/demo/");
-    for path in folders.iter().flat_map(|folder| sources(folder)).filter(|path| !is_demo(path)) {
+    for path in folders.iter().flat_map(|folder| sources(folder)) {
         let text = std::fs::read_to_string(&path).expect("sources are text");
         found.extend(words.iter().filter(|word| text.contains(**word)).map(|word| format!("{}: {word}", path.display())));
     }
@@ -166,6 +167,7 @@ const SERVER_LAYERS: &[&[&str]] = &[
     &["backend"],
     &["run"],
     &["dev"],
+    &["drill"],
     &["cli"],
     &["lib", "main"],
 ];

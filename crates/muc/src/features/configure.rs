@@ -117,7 +117,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
         return Err(Refusal::forbidden("§10: only owners may configure or destroy the room"));
     }
     if let Some(element) = query.child("destroy", ns::MUC_OWNER).filter(|_| iq.stanza.kind == IqKind::Set) {
-        return destroy::decide(existing, element, context);
+        return destroy::decide(iq.room, existing, element, context);
     }
     if iq.stanza.kind == IqKind::Get {
         let mut form = existing.config.form(&context.service);
@@ -191,7 +191,7 @@ fn cancelled(iq: &RoomIq) -> Outcome {
         // This new room may have inherited the archive of a destroyed room with the same JID. If so, leave a room tombstone,
         // which passes the archive on to the next room with this JID.
         let keeps_archive = existing.config.keeps_archive && existing.archive.is_some();
-        let tombstone_until = room_tombstone::until(existing, context).filter(|_| keeps_archive);
+        let tombstone_until = room_tombstone::until(iq.room.jid(), existing, context).filter(|_| keeps_archive);
         Outcome::Log(Change::Destroy(Destruction { tombstone_until, ..Destruction::default() }))
     } else {
         iq.result(None)

@@ -32,6 +32,9 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, seat: Seat, asked: Nick, co
         let text = format!("§10.1.1: only accounts of {} may create rooms", service.domains.accounts);
         return Err(Refusal::new(Condition::NotAllowed, text).by(By::Service));
     }
+    if room.jid().has_drill_name() {
+        return Err(Refusal::not_allowed("this name is reserved for drills; choose another one").by(By::Service));
+    }
     check_name(room)?;
     check_not_full(context)?;
     // If the creator enters with a password, the room has this password from the start.

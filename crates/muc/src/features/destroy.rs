@@ -17,14 +17,14 @@ use crate::room::{Outcome, Room, RoomState};
 const TEXT: Limit = Limit::chars("a reason or a password", 1000);
 
 /// Decides a request to destroy the room. The caller must have checked that the sender is an owner.
-pub(crate) fn decide(existing: &RoomState, element: &Element, context: &Context) -> Result<Outcome, Refusal> {
+pub(crate) fn decide(room: &Room, existing: &RoomState, element: &Element, context: &Context) -> Result<Outcome, Refusal> {
     let text = |name| element.child(name, ns::MUC_OWNER).map(Element::text).filter(|text| !text.is_empty());
     // Clients send an empty `jid` if the user names no alternate room, and some clients append a nick.
     let alternate = element.attribute("jid").filter(|jid| !jid.is_empty()).map(|jid| context.service.address(jid)).transpose();
     let alternate = alternate.map_err(|e| Refusal::new(Condition::JidMalformed, e.to_string()))?.map(|jid| jid.to_bare());
     let (password, reason) = (text("password"), text("reason"));
     password.iter().chain(&reason).try_for_each(|text| TEXT.check(text))?;
-    let tombstone_until = room_tombstone::until(existing, context);
+    let tombstone_until = room_tombstone::until(room.jid(), existing, context);
     Ok(Outcome::Log(Change::Destroy(Destruction { alternate, password, reason, tombstone_until })))
 }
 

@@ -53,7 +53,7 @@ pub(crate) fn destroy(room: &Room, asked: &Element, context: &Context) -> Result
     let days: u32 = days.ok_or_else(|| Refusal::bad_request("the number of days is missing"))?;
     let end = asked.child("destroy", ns::MUC_OWNER).ok_or_else(|| Refusal::bad_request("the destroy element is missing"))?;
     match room.existing.as_deref().filter(|_| room.idle_for(days, context.now, &context.service.clock_gaps).is_some()) {
-        Some(existing) => destroy::decide(existing, end, context),
+        Some(existing) => destroy::decide(room, existing, end, context),
         None => Err(Refusal::conflict("the room is in use, or was used recently")),
     }
 }

@@ -68,9 +68,9 @@ impl RoomState {
     }
 }
 
-/// The expiry time for the room's tombstone, counted from now; `None` for a temporary room, which leaves no tombstone.
-pub(crate) fn until(existing: &RoomState, context: &Context) -> Option<Timestamp> {
-    existing.config.persistent.then(|| context.now.plus(LASTS_MS))
+/// The expiry time for the room's tombstone, counted from now; `None` for a temporary room or a drill's, which leave none.
+pub(crate) fn until(room: &BareJid, existing: &RoomState, context: &Context) -> Option<Timestamp> {
+    (existing.config.persistent && !room.has_drill_name()).then(|| context.now.plus(LASTS_MS))
 }
 
 /// The tombstone that a destroyed room leaves, if any.

@@ -18,6 +18,7 @@ pub mod certificate;
 pub mod cluster;
 pub mod conversations;
 pub mod deletions;
+pub mod drill;
 pub mod feed;
 pub mod files;
 pub mod invitation_preview;
@@ -185,6 +186,8 @@ protocol::requests! {
     "token_list": tokens::TokenList => tokens::TokenLines as "tokens";
     "token_del": tokens::TokenDel => tokens::TokenDeleted as "token_deleted";
     "room_destroy": rooms::RoomDestroy => RoomChanged as "room_destroyed";
+    "drill_begin": drill::DrillBegin => drill::DrillBegun as "drill_begun";
+    "drill_end": drill::DrillEnd => drill::DrillEnded as "drill_ended";
     "import_terms": room_moves::GetImportTerms => room_moves::ImportTerms as "import_terms";
     "import_account": account_moves::ImportAccount => account_moves::AccountImport as "account_import";
     "import_direct_messages": message_moves::ImportDirectMessages => message_moves::DirectImport as "direct_import";

@@ -45,6 +45,9 @@ pub enum Command {
     },
     /// Demonstrate a failover: three clients chat on three nodes while their room's home is killed. Takes half a minute.
     Demo,
+    /// Prove the failover: play scripts on throwaway nodes while those are killed, or test the real cluster.
+    #[command(after_help = super::drill::HELP)]
+    Drill(super::drill::DrillArgs),
     /// Create a cluster secret and a self-signed certificate for a trial. Never replaces a file.
     Prepare(super::prepare::PrepareArgs),
     /// Set up this machine: start a site, join one, or write the files for a site with HAProxy. Never replaces an edited file.

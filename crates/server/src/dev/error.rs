@@ -56,6 +56,16 @@ pub enum DevError {
     Admin(ClientError),
     #[error("cannot create the accounts: {0}")]
     Account(String),
+    #[error(
+        "cannot create a temporary directory for the nodes: {why}; set TMPDIR to use another location",
+        why = Need::Visit.explain(&std::env::temp_dir(), .0)
+    )]
+    Temporary(io::Error),
+    #[error("cannot write {path}: {1}", path = .0.display())]
+    Log(PathBuf, io::Error),
+    /// A sentence on a throwaway cluster.
+    #[error("{0}")]
+    Throwaway(String),
 }
 
 fn describe_exit(status: &ExitStatus) -> String {

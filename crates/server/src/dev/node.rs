@@ -16,7 +16,7 @@ use crate::admin::NodeStatus;
 use crate::args::DevArgs;
 
 /// The limits that `conclave dev` turns off. Tests would hit them, because they send fast, from few accounts and one address.
-const UNLIMITED: [&str; 9] = [
+pub(super) const UNLIMITED: [&str; 9] = [
     "session_stanzas_per_second",
     "room_messages_per_second",
     "connections_per_address_max",
@@ -85,6 +85,10 @@ impl Launcher {
 
     /// Spawns a node with the file that [`write_settings`] wrote.
     pub(super) fn spawn(&self, place: &NodeLayout) -> Result<Node, DevError> {
+        Node::spawn(self.command(place), place)
+    }
+
+    pub(super) fn command(&self, place: &NodeLayout) -> Command {
         let mut command = Command::new(&self.program);
         command.arg("serve").arg("--config").arg(place.settings()).arg("--end-with-stdin");
         // If `conclave dev` runs as a service, the nodes must not notify its service manager.
@@ -98,13 +102,17 @@ impl Launcher {
         if let Some(log) = &self.log {
             command.env(variable_of("log"), log);
         }
-        let mut process = command.spawn().map_err(DevError::Process)?;
-        let pipe = process.stdin.take();
-        Ok(Node { number: place.number, dir: place.dir.clone(), process, pipe })
+        command
     }
 }
 
 impl Node {
+    pub(super) fn spawn(mut command: Command, place: &NodeLayout) -> Result<Node, DevError> {
+        let mut process = command.spawn().map_err(DevError::Process)?;
+        let pipe = process.stdin.take();
+        Ok(Node { number: place.number, dir: place.dir.clone(), process, pipe })
+    }
+
     /// The id of the node's process; `None` once the process has been reaped.
     pub(super) fn pid(&self) -> Option<u32> {
         self.process.id()

@@ -28,7 +28,7 @@ pub(super) async fn set_log(dir: &Path, filter: &str) -> io::Result<()> {
     ask(dir, &SetLogLevel { level: filter.to_owned(), seconds: None }).await.map(drop)
 }
 
-async fn ask<R: SocketRequest>(dir: &Path, ask: &R) -> io::Result<Response<R>> {
+pub(super) async fn ask<R: SocketRequest>(dir: &Path, ask: &R) -> io::Result<Response<R>> {
     let mut stream = UnixStream::connect(socket(dir)).await?;
     stream.write_all((ask.encode()? + "\n").as_bytes()).await?;
     let mut line = String::new();

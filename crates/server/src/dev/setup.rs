@@ -56,14 +56,19 @@ pub(super) async fn prepare_accounts(places: &[NodeLayout], dev: &DevArgs) -> Re
     let (mut accounts, mut names) = (wanted_accounts(dev), HashSet::new());
     // The first password of a name counts, so a second one must not race it.
     accounts.retain(|(name, _)| names.insert(name.trim_end_matches(&format!("@{DOMAIN}")).to_lowercase()));
-    let until = Instant::now() + COMPLETE_MAX;
-    let added = stream::iter(accounts).map(|(name, password)| {
-        let dir = dir.clone();
-        blocking(move || add(&dir, &name, &password, until))
-    });
-    added.buffered(ADDING_MAX).try_collect::<()>().await?;
+    add_accounts(&dir, accounts).await?;
 
     blocking(move || grant_console(&dir)).await
+}
+
+/// Takes pairs of a name and a password.
+pub(super) async fn add_accounts(dir: &Path, accounts: Vec<(String, String)>) -> Result<(), DevError> {
+    let until = Instant::now() + COMPLETE_MAX;
+    let added = stream::iter(accounts).map(|(name, password)| {
+        let dir = dir.to_owned();
+        blocking(move || add(&dir, &name, &password, until))
+    });
+    added.buffered(ADDING_MAX).try_collect().await
 }
 
 fn grant_console(dir: &Path) -> Result<(), DevError> {

@@ -9,10 +9,9 @@ fn a_killed_home_is_a_pause_and_no_departure() {
     let said = CONCLAVE.command(&["demo"]).execute().success();
     for words in [
         "the home of the room, with kill -9",
-        "rejoined through another node",
-        "seen leaving the room: nobody",
-        "lost: 0; duplicated: 0",
-        "all: yes",
+        "1 client lost the connection, and resumed",
+        "seen leaving: nobody",
+        "lost: 0; doubled: 0; reordered: 0",
     ] {
         assert!(said.contains(words), "no \"{words}\" in: {said}");
     }

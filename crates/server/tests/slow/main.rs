@@ -29,6 +29,7 @@ mod conversations;
 mod demo;
 mod dependencies;
 mod dev;
+mod drill;
 mod events;
 mod evictions;
 mod expiry;

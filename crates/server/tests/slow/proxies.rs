@@ -4,7 +4,7 @@ mod client;
 mod proxy;
 
 use conclave_testkit::net::talk;
-use conclave_testkit::{Dev, STEP_LIMIT, send_signal, within};
+use conclave_testkit::{Dev, Execute, STEP_LIMIT, send_signal, within};
 use rustix::process::Signal;
 use serde_json::Value;
 use tungstenite::{ClientRequestBuilder, Message};
@@ -41,6 +41,28 @@ fn haproxy_disconnects_the_clients_of_a_silent_node() {
 
     let _frozen = Frozen(signal_the_holder(&dev, Signal::STOP));
     assert_fails_over(&dev, &proxy, &mut occupant);
+}
+
+#[test]
+fn a_live_drill_passes_behind_haproxy() {
+    let (has_passed, printed) = drill(Proxy::haproxy, &[]);
+    assert!(has_passed && printed.contains("4 passed, 0 failed") && printed.contains("resumed within"), "{printed}");
+}
+
+#[test]
+fn a_live_drill_fails_if_haproxy_knows_only_one_node() {
+    let (has_passed, printed) = drill(Proxy::haproxy_with_only_node_2, &["--timeout", "8"]);
+    let cause = "all clients were at node 2: the load balancer or the DNS may know only this node";
+    assert!(!has_passed && printed.contains(cause) && printed.contains("starting node 2"), "{printed}");
+}
+
+fn drill(proxy: fn(&Dev) -> Proxy, flags: &[&str]) -> (bool, String) {
+    let dev = cluster();
+    let (proxy, commands) = (proxy(&dev), dev.node_commands());
+
+    let mut drill = dev.live_drill(&[proxy.c2s.to_string()]);
+    drill.args(commands.flags()).args(["--yes", "--for", "1"]).args(flags);
+    drill.env("CONCLAVE_PROXY_PROTOCOL_FROM", "127.0.0.1").execute().outcome()
 }
 
 #[test]

@@ -140,7 +140,7 @@ impl Meta {
         let is_held = || self.all_open(now).any(|other| other.account.as_ref() == Some(account));
         match &invitation.account {
             Some(fixed) if fixed != account => Err(AccountRefusal::InvitedAs(fixed.clone())),
-            None if self.is_admin(account) || self.gets_reports(account) || is_held() => {
+            None if self.is_admin(account) || self.gets_reports(account) || account.has_drill_name() || is_held() => {
                 Err(AccountRefusal::Reserved(account.clone()))
             }
             // The invitee must learn neither of the trash nor of deletions.

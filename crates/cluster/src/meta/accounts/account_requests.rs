@@ -28,8 +28,8 @@ impl Meta {
         let jid = jid.clone();
         if self.accounts().get(&jid).is_none() {
             self.check_free(&jid)?;
-            // Otherwise a person who can choose a name at the source could become an admin.
-            if matches!(request, AccountRequest::Admit(..)) && self.gives_rights_to(&jid) {
+            // Otherwise a person who can choose a name at the source could become an admin, or be erased by a drill.
+            if matches!(request, AccountRequest::Admit(..)) && (self.gives_rights_to(&jid) || jid.has_drill_name()) {
                 return Err(AccountRefusal::Reserved(jid).into());
             }
         }

@@ -108,6 +108,10 @@ impl Meta {
 
     pub(super) fn note_used_name(&self, name: &BareJid, now: Timestamp) -> Vec<MetaChange> {
         let Some(deleted) = self.accounts().holder(name) else { return Vec::new() };
+        // A drill never uses a name again, and frequent drills would displace the names of people.
+        if name.has_drill_name() {
+            return Vec::new();
+        }
         if self.has(Feature::Identities) {
             return self.account_tables.used_names.add(name, &deleted.source, now);
         }

@@ -9,7 +9,11 @@ use super::teams;
 use crate::admin::{AdminContext, AdminError, AdminResult};
 
 /// Fails if a new account with a stored password would shadow a person of the directory, and outlive that person's entry.
+/// It also refuses the names of drills.
 pub(super) async fn check_local(node: &Node, account: &BareJid, is_meant: bool) -> AdminResult<()> {
+    if account.has_drill_name() {
+        return Err(AdminError::conflict(format!("{account} is reserved for drills, which erase such accounts")));
+    }
     if is_meant || node.accounts.exists(account) || !node.outside.is_in_directory(account).await.map_err(without_directory)? {
         return Ok(());
     }

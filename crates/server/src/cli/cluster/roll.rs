@@ -1,7 +1,6 @@
 //! `conclave cluster roll`: restarts or upgrades all nodes, one after the other.
 
 use std::io::Write;
-use std::net::Ipv6Addr;
 use std::process::Command;
 
 use clap::Args;
@@ -13,6 +12,7 @@ use super::say;
 use super::wait::{caught_up, until};
 use crate::admin::call::CliError;
 use crate::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
+use crate::admin::node_command::filled_in;
 use crate::args::WhichNode;
 
 pub(super) const HELP: &str = "\
@@ -167,30 +167,6 @@ fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut im
     say(out, &format!("node {number} runs {version} and has caught up"))
 }
 
-/// Substitutes the node's number and address into a shell command. The address is untrusted: it comes from another machine's
-/// settings.
-fn filled_in(command: &str, node: &NodeLine) -> Result<String, CliError> {
-    let command = command.replace("{node}", &node.node.to_string());
-    match plain_host(&node.peer) {
-        Some(host) => Ok(command.replace("{host}", host).replace("{address}", &node.peer)),
-        None if !command.contains("{host}") && !command.contains("{address}") => Ok(command),
-        None => Err(CliError::NotNow(format!(
-            "the peer address of node {} is not a valid HOST:PORT: {:?}; correct its `peer_advertise`, and restart it by hand",
-            node.node, node.peer
-        ))),
-    }
-}
-
-/// Extracts the host from `host:port`. Returns `None` if the address is unsafe in a command line: it could be read as shell code
-/// or as an option.
-fn plain_host(address: &str) -> Option<&str> {
-    let (host, port) = address.rsplit_once(':')?;
-    let is_name = host.chars().all(|letter| letter.is_alphanumeric() || ".-_:".contains(letter));
-    let name = Some(host).filter(|host| is_name && !host.is_empty() && !host.starts_with('-'));
-    let ip = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).filter(|ip| ip.parse::<Ipv6Addr>().is_ok());
-    name.or(ip).filter(|_| port.parse::<u16>().is_ok())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -204,19 +180,5 @@ mod tests {
         let meta = GroupLine { leader: Some(1), voters: vec![1, 2, 3], ..GroupLine::default() };
         let status = ClusterStatus::new("c".to_owned(), 1, 3, nodes, vec![meta]);
         assert_eq!(in_turn(&status).iter().map(|node| node.node).collect::<Vec<_>>(), [3, 4, 2, 1]);
-    }
-
-    #[test]
-    fn a_command_gets_the_node_s_name_and_no_more() {
-        let node = |peer: &str| NodeLine { peer: peer.to_owned(), ..NodeLine::for_tests(2, NodeStands::Serving) };
-        let filled =
-            |peer: &str| filled_in("ssh {host} restart {node} # {address}", &node(peer)).map_err(|error| error.to_string());
-        assert_eq!(filled("db2.example.org:7400").unwrap(), "ssh db2.example.org restart 2 # db2.example.org:7400");
-        assert_eq!(filled("[::1]:7400").unwrap(), "ssh ::1 restart 2 # [::1]:7400");
-        for peer in ["$(reboot):1", "-v:1", "[-v]:1", "db2:1;true", "db2:$(true)", "db2:1\n", "[a-z]:1", "[[::1]]:1", ":1", "-v"]
-        {
-            assert!(filled(peer).unwrap_err().contains("not a valid HOST:PORT"), "{peer}");
-        }
-        assert_eq!(filled_in("restart {node}", &node("-v:1")).unwrap(), "restart 2");
     }
 }

@@ -29,8 +29,16 @@ pub struct Proxy {
 
 impl Proxy {
     pub fn haproxy(dev: &Dev) -> Proxy {
+        Proxy::haproxy_with(dev, HAPROXY)
+    }
+
+    pub fn haproxy_with_only_node_2(dev: &Dev) -> Proxy {
+        Proxy::haproxy_with(dev, &HAPROXY.replace("    server node1", "#").replace("    server node3", "#"))
+    }
+
+    fn haproxy_with(dev: &Dev, config: &str) -> Proxy {
         // The sections for remotes need an address for each node. `.ci/peers` tests them.
-        let (for_clients, _) = HAPROXY.split_once("\n# Remotes:").unwrap();
+        let (for_clients, _) = config.split_once("\n# Remotes:").unwrap();
         let mut config = for_clients.to_owned();
         if !geteuid().is_root() {
             // Only root can drop privileges.
