@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use crate::complaint::Complaint;
+use crate::complaint::{Complaint, no_complaints};
 use crate::key::Key;
 use crate::topic::Topic;
 use crate::value::{Given, Value};
@@ -48,8 +48,8 @@ pub struct Behaviour {
 impl Behaviour {
     /// Opens no file but `path`. Fails for an unknown key, and for a wrong value of a setting that it takes.
     pub fn read(path: &Path) -> Result<Behaviour, SettingsError> {
-        let (mut given, mut complaints) = (Vec::new(), Vec::new());
-        file::read(path, &mut given, &mut complaints).map_err(|complaint| SettingsError::new(vec![complaint]))?;
+        let (mut given, mut complaints) = (Vec::new(), no_complaints());
+        file::read(path, &mut given, &mut complaints).map_err(SettingsError::of)?;
 
         let mut behaviour = Behaviour::default();
         let mut settings = Settings::defaults();

@@ -3,11 +3,22 @@
 use std::fmt;
 use std::path::PathBuf;
 
-/// All errors in the settings, one line each. There is at least one.
+use crate::ErrorList;
+
+/// How many errors a refusal lists. A file with more is probably no settings file.
+const COMPLAINTS_MAX: usize = 20;
+
+/// The errors in the settings, one line each. There is at least one.
 #[derive(Debug, thiserror::Error)]
-#[error("the settings cannot be used\n  {}", .complaints.iter().map(Complaint::to_string).collect::<Vec<_>>().join("\n  "))]
+#[error("the settings cannot be used\n  {}", .lines.join("\n  "))]
 pub struct SettingsError {
-    complaints: Vec<Complaint>,
+    lines: Vec<String>,
+}
+
+pub(super) type Complaints = ErrorList<Complaint>;
+
+pub(super) fn no_complaints() -> Complaints {
+    ErrorList::new(COMPLAINTS_MAX)
 }
 
 #[derive(Debug)]
@@ -34,9 +45,15 @@ pub(super) enum ValueSource {
 }
 
 impl SettingsError {
-    pub(super) fn new(mut complaints: Vec<Complaint>) -> SettingsError {
+    pub(super) fn new(complaints: Complaints) -> SettingsError {
+        let remainder = complaints.remainder();
+        let mut complaints = complaints.into_first();
         complaints.sort_by(|one, other| one.place.cmp(&other.place));
-        SettingsError { complaints }
+        SettingsError { lines: complaints.iter().map(Complaint::to_string).chain(remainder).collect() }
+    }
+
+    pub(super) fn of(complaint: Complaint) -> SettingsError {
+        SettingsError { lines: vec![complaint.to_string()] }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use conclave_xmpp::BareJid;
 
-use crate::complaint::{Complaint, ValueSource};
+use crate::complaint::{Complaint, Complaints, ValueSource};
 use crate::key::Key;
 use crate::value::Given;
 use crate::{AccountsAt, C2S_TLS_PORT, CertificateFiles, Entering, Limits, PlainWithoutTls, Settings, WebSocket, everywhere};
@@ -27,7 +27,7 @@ impl Draft {
     }
 
     /// Stores a value for a key, replacing any earlier value. If the value is invalid, adds an error to `complaints`.
-    pub(super) fn take(&mut self, given: Given, complaints: &mut Vec<Complaint>) {
+    pub(super) fn take(&mut self, given: Given, complaints: &mut Complaints) {
         let Given { key, value, place } = given;
         self.settings.given.insert(key.name);
         self.settings.sources.insert(key.name, (key.text_of(&value), place.clone()));
@@ -41,7 +41,7 @@ impl Draft {
     }
 
     /// Fills in the values that depend on other keys. Reports missing settings, and invalid combinations.
-    pub(super) fn finish(mut self, complaints: &mut Vec<Complaint>) -> Option<Settings> {
+    pub(super) fn finish(mut self, complaints: &mut Complaints) -> Option<Settings> {
         let mut complain = |text: String| complaints.push(Complaint::new(ValueSource::Nowhere, text));
         self.finish_domains(&mut complain)?;
         self.settings.certificate = self.certificate_files(&mut complain);

@@ -3,7 +3,7 @@
 
 use std::ffi::OsString;
 
-use super::complaint::{Complaint, ValueSource};
+use super::complaint::{Complaint, Complaints, ValueSource};
 use super::key::Key;
 use super::value::{Given, Value};
 
@@ -26,7 +26,7 @@ const OTHERS: &[&str] = &[
 pub(super) fn read(
     environment: impl IntoIterator<Item = (OsString, OsString)>,
     given: &mut Vec<Given>,
-    complaints: &mut Vec<Complaint>,
+    complaints: &mut Complaints,
 ) {
     for (name, value) in environment {
         let Some(name) = name.to_str().filter(|name| name.starts_with("CONCLAVE_") && !OTHERS.contains(name)) else { continue };

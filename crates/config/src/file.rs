@@ -6,7 +6,7 @@ use std::path::Path;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use super::complaint::{Complaint, ValueSource};
+use super::complaint::{Complaint, Complaints, ValueSource};
 use super::encoding::decode_text;
 use super::key::Key;
 use super::parser::Kind;
@@ -18,7 +18,7 @@ const TABLES: &[&str] = &["limits"];
 
 /// Reads the settings in the file. Unknown keys and invalid TOML add errors to `complaints`. Returns `Err` if the file cannot be
 /// read.
-pub(super) fn read(path: &Path, given: &mut Vec<Given>, complaints: &mut Vec<Complaint>) -> Result<(), Complaint> {
+pub(super) fn read(path: &Path, given: &mut Vec<Given>, complaints: &mut Complaints) -> Result<(), Complaint> {
     let complaint = |text: String| Complaint::new(ValueSource::WholeFile(path.to_owned()), text);
     let bytes = std::fs::read(path)
         .map_err(|cause| complaint(format!("this file cannot be read: {}", Need::Read.explain(path, &cause))))?;
@@ -31,14 +31,14 @@ struct File<'a> {
     path: &'a Path,
     text: &'a str,
     given: &'a mut Vec<Given>,
-    complaints: &'a mut Vec<Complaint>,
+    complaints: &'a mut Complaints,
 }
 
 impl File<'_> {
     fn read(mut self) {
         let (table, errors) = DeTable::parse_recoverable(self.text);
         for error in errors {
-            self.complain(error.span().unwrap_or(0..0), format!("invalid TOML: {}", error.message()));
+            self.complain(error.span().unwrap_or(0..0), || format!("invalid TOML: {}", error.message()));
         }
         self.table(None, table.get_ref());
     }
@@ -56,9 +56,9 @@ impl File<'_> {
 
     fn entry(&mut self, table: Option<&str>, name: &Spanned<std::borrow::Cow<'_, str>>, value: &Spanned<DeValue<'_>>) {
         let Some(key) = Key::named(name.get_ref()).filter(|key| key.table == table) else {
-            return self.complain(name.span(), unknown(table, name.get_ref()));
+            return self.complain(name.span(), || unknown(table, name.get_ref()));
         };
-        let place = self.place(value.span());
+        let place = place(self.path, self.text, value.span());
         self.given.push(Given { key, value: self.beside_the_file(key, to_value(value.get_ref())), place });
     }
 
@@ -75,17 +75,17 @@ impl File<'_> {
         }
     }
 
-    fn complain(&mut self, span: Range<usize>, text: String) {
-        let place = self.place(span);
-        self.complaints.push(Complaint::new(place, text));
+    fn complain(&mut self, span: Range<usize>, describe: impl FnOnce() -> String) {
+        self.complaints.push_with(|| Complaint::new(place(self.path, self.text, span), describe()));
     }
+}
 
-    fn place(&self, span: Range<usize>) -> ValueSource {
-        let before = self.text.get(..span.start).unwrap_or(self.text);
-        let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
-        let line = before.matches('\n').count() + 1;
-        ValueSource::File { path: self.path.to_owned(), line, column: before[line_start..].chars().count() + 1 }
-    }
+/// This reads the text up to `span`, so a caller must bound its calls.
+fn place(path: &Path, text: &str, span: Range<usize>) -> ValueSource {
+    let before = text.get(..span.start).unwrap_or(text);
+    let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
+    let line = before.matches('\n').count() + 1;
+    ValueSource::File { path: path.to_owned(), line, column: before[line_start..].chars().count() + 1 }
 }
 
 fn unknown(table: Option<&str>, name: &str) -> String {

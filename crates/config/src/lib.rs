@@ -3,7 +3,7 @@
 //!
 //! Every setting is one row in `table.rs`, and can be given in all three ways. `draft.rs` has the checks that involve several
 //! settings. `service_terms.rs` reads and writes those that the cluster keeps for all nodes. An invalid setting stops the start,
-//! and the error lists every invalid one. `reference.rs` generates `docs/configuration.md` from the table.
+//! and the error lists the invalid ones. `reference.rs` generates `docs/configuration.md` from the table.
 
 #[macro_use]
 mod macros;
@@ -14,6 +14,7 @@ mod contradictions;
 mod draft;
 mod encoding;
 mod environment;
+mod error_list;
 mod file;
 mod files;
 mod flags;
@@ -46,6 +47,7 @@ pub use behaviour::Behaviour;
 pub use complaint::SettingsError;
 pub use encoding::{EncodingError, decode_text};
 pub use environment::variable_of;
+pub use error_list::ErrorList;
 pub use flags::SettingFlags;
 pub use in_force::InForce;
 pub use named_files::{read_lines, read_secret};
@@ -234,10 +236,10 @@ impl Settings {
         environment: impl IntoIterator<Item = (OsString, OsString)>,
         flags: &SettingFlags,
     ) -> Result<Settings, SettingsError> {
-        let mut complaints = Vec::new();
+        let mut complaints = complaint::no_complaints();
         let mut given = Vec::new();
         if let Some(path) = file {
-            file::read(path, &mut given, &mut complaints).map_err(|complaint| SettingsError::new(vec![complaint]))?;
+            file::read(path, &mut given, &mut complaints).map_err(SettingsError::of)?;
         }
         environment::read(environment, &mut given, &mut complaints);
         flags.read(&mut given);

@@ -72,7 +72,7 @@ fn what_kubernetes_says_of_services_is_no_setting() {
 fn every_key_can_be_given_in_all_three_ways() {
     for key in key::Key::all() {
         let mut given = Vec::new();
-        let mut complaints = Vec::new();
+        let mut complaints = crate::complaint::no_complaints();
         environment::read([(OsString::from(key.variable()), OsString::from("?"))], &mut given, &mut complaints);
         SettingFlags::of(&[(key.name, "?")]).read(&mut given);
         assert_eq!(given.iter().map(|given| given.key.name).collect::<Vec<_>>(), [key.name, key.name]);

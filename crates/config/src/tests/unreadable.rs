@@ -46,3 +46,10 @@ fn everything_that_is_wrong_is_said_at_once_and_each_source_names_itself() {
           --admins: `admins` cannot be "a@example.org,b" ("b" has no @); it takes a list of accounts, such as "admin@example.org"
           --history-max: `history_max` cannot be "x"; it takes a number from 0 to 10000 (messages; 0 for none)"#]].assert_eq(&complaints);
 }
+
+#[test]
+fn a_file_with_thousands_of_errors_gets_a_short_refusal() {
+    let keys: String = (0..5000).map(|number| format!("k{number} = 1\n")).collect();
+    let complaints = complaints_of(&format!("{MINIMAL}{keys}"));
+    assert_eq!((complaints.lines().count(), complaints.lines().last()), (21, Some("and 4980 more")));
+}

@@ -2,6 +2,7 @@
 //!
 //! An error message has no subject, as in "must be a JSON object": it is shown after the argument's name.
 
+use conclave_config::ErrorList;
 use conclave_xmpp::Timestamp;
 use serde_json::{Map, Value};
 
@@ -11,14 +12,14 @@ use super::problem::{Problem, Wrong};
 use super::schema::type_of;
 use crate::admin::message_json::payload::JSON_DEPTH_MAX;
 
-/// The maximum number of validation errors that one response lists for a request's body.
+/// The maximum number of validation errors that one response lists.
 const WRONG_MAX: usize = 10;
 
 /// The validated arguments of an HTTP API request, by name. An argument whose value is JSON `null` counts as absent.
 pub type CallArgs = Map<String, Value>;
 
 pub fn arguments(call: &Call, path: Texts, query: Vec<(String, String)>, body: Option<Value>) -> Result<CallArgs, Problem> {
-    let (mut values, mut wrong) = (Map::new(), Vec::new());
+    let (mut values, mut wrong) = (Map::new(), ErrorList::new(WRONG_MAX));
     let path = path.into_iter().map(|(name, text)| (CallPart::Path, name.to_owned(), text));
     for (place, name, text) in path.chain(query.into_iter().map(|(name, text)| (CallPart::Query, name, text))) {
         let value = match call.fields(place).find(|field| field.name == name) {
@@ -39,15 +40,21 @@ pub fn arguments(call: &Call, path: Texts, query: Vec<(String, String)>, body: O
     let missing = call.fields(CallPart::Query).filter(|field| field.is_required && !values.contains_key(&field.name));
     wrong.extend(missing.map(|field| Wrong::parameter(&field.name, "is missing")));
     if let Some(body) = body {
-        wrong.extend(check_body(call, &body, &mut values).into_iter().take(WRONG_MAX));
+        check_body(call, &body, &mut values, &mut wrong);
     }
-    if wrong.is_empty() { Ok(values) } else { Err(Problem::of_fields(wrong)) }
+    if wrong.is_empty() {
+        return Ok(values);
+    }
+
+    let remainder = wrong.remainder();
+    let mut problem = Problem::of_fields(wrong.into_first());
+    problem.detail.extend(remainder.map(|remainder| format!("; {remainder}")));
+    Err(problem)
 }
 
-/// Validates a request's JSON `body`. Adds its valid fields to `values`, and returns the validation errors.
-fn check_body(call: &Call, body: &Value, values: &mut CallArgs) -> Vec<Wrong> {
-    let Value::Object(body) = body else { return vec![Wrong::body("", "must be a JSON object, as in {\"name\": …}")] };
-    let mut wrong = Vec::new();
+/// Validates a request's JSON `body`. Adds its valid fields to `values`, and its errors to `wrong`.
+fn check_body(call: &Call, body: &Value, values: &mut CallArgs, wrong: &mut ErrorList<Wrong>) {
+    let Value::Object(body) = body else { return wrong.push(Wrong::body("", "must be a JSON object, as in {\"name\": …}")) };
     for field in call.fields(CallPart::Body) {
         let (at, schema) = (format!("/{}", field.name), &field.schema);
         let mut valid = |at: &str, checked: Result<Value, String>| checked.map_err(|why| wrong.push(Wrong::body(at, &why))).ok();
@@ -74,8 +81,9 @@ fn check_body(call: &Call, body: &Value, values: &mut CallArgs) -> Vec<Wrong> {
 
     let unknown = body.keys().filter(|name| call.fields(CallPart::Body).all(|field| field.name != **name));
     let detail = format!("is an unknown field; valid fields are {}", names(call, CallPart::Body));
-    wrong.extend(unknown.take(WRONG_MAX).map(|name| Wrong::body(&format!("/{}", escaped(name)), &detail)));
-    wrong
+    for name in unknown {
+        wrong.push_with(|| Wrong::body(&format!("/{}", escaped(name)), &detail));
+    }
 }
 
 /// Validates one entry of an object that has this `schema`. Its names are either fixed, or free like those of a room's options.
@@ -198,4 +206,13 @@ fn whole_numbers_may_have_a_point() {
     let read = |text: &str| whole(&serde_json::from_str(text).unwrap());
     assert_eq!(["2", "2.0", "6e2"].map(read), [Some(2), Some(2), Some(600)]);
     assert_eq!(["2.5", "-1.0", "1e300", "true"].map(read), [None; 4]);
+}
+
+#[test]
+fn a_refusal_counts_the_wrong_parameters_that_it_does_not_list() {
+    let calls = crate::admin::operations::calls();
+    let query = vec![("a".to_owned(), "1".to_owned()); 7000];
+
+    let problem = arguments(&calls[0], Texts::default(), query, None).unwrap_err();
+    assert!(problem.detail.ends_with("; and 6990 more") && problem.detail.len() < 2000, "{}", problem.detail);
 }
