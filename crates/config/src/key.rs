@@ -94,6 +94,8 @@ impl Key {
             return Err(format!("`{name}` cannot be the content of a PEM file; it takes {allowed}"));
         }
         (self.parser.set)(value, settings).map_err(|why| {
+            let lacks_brackets = matches!((self.parser.kind, value), (Kind::List, Value::Text(_)));
+            let why = if lacks_brackets { format!("a list needs brackets: [{value}]") } else { why };
             let why = if why.is_empty() { why } else { format!(" ({why})") };
             format!("`{name}` cannot be {value}{why}; it takes {allowed}")
         })
