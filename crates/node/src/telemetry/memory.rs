@@ -57,10 +57,11 @@ impl MemoryLimit {
         let mut lowest = MemoryLimit { bytes: machine_bytes, cgroup: None };
 
         for layout in &LAYOUTS {
-            // A container may see only its own cgroup, at the root, so a missing folder is no error.
+            // A container may see only its own cgroup, at the root, so a missing folder is no error. Of equal limits,
+            // the outer one counts, because more processes share it.
             for path in layout.own_path(memberships).into_iter().flat_map(Path::ancestors) {
                 let dir = root.join(layout.controller).join(path);
-                if let Some(bytes) = layout.limit_in(&dir).filter(|bytes| *bytes < lowest.bytes) {
+                if let Some(bytes) = layout.limit_in(&dir).filter(|bytes| *bytes <= lowest.bytes && *bytes < machine_bytes) {
                     lowest = MemoryLimit { bytes, cgroup: Some(Cgroup { dir, layout }) };
                 }
             }
@@ -108,7 +109,12 @@ impl Layout {
 
     /// A file without a limit says `max`, or has a huge number.
     fn limit_in(&self, dir: &Path) -> Option<u64> {
-        self.limits.iter().filter_map(|name| fs::read_to_string(dir.join(name)).ok()?.trim().parse().ok()).min()
+        let own = self.limits.iter().filter_map(|name| fs::read_to_string(dir.join(name)).ok()?.trim().parse().ok());
+
+        // In version 1, only this line shows a container the limits of the cgroups above it.
+        let stat = fs::read_to_string(dir.join("memory.stat")).unwrap_or_default();
+        let inherited = stat.lines().find_map(|line| line.strip_prefix("hierarchical_memory_limit ")?.parse().ok());
+        own.chain(inherited).min()
     }
 }
 
@@ -154,6 +160,7 @@ mod tests {
             ("a container", "0::/", "memory.max 400", 400),
             ("version 1", "5:cpu:/other\n4:blkio,memory:/unit\n0::/", "memory/unit/memory.limit_in_bytes 600", 600),
             ("a container of version 1", "4:memory:/docker/1f", "memory/memory.limit_in_bytes 700", 700),
+            ("a task above a container", "4:memory:/task/1f", "memory/memory.stat hierarchical_memory_limit 800", 800),
             ("no limit in version 1", "4:memory:/", "memory/memory.limit_in_bytes 9223372036854771712", MACHINE_BYTES),
             ("no cgroups", "", "", MACHINE_BYTES),
         ] {
