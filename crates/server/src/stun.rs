@@ -1,4 +1,4 @@
-//! Probes a STUN or TURN server with one request (RFC 8489, RFC 8656). Only the header of its response matters.
+//! Probes a STUN or TURN server with one request (RFC 8489, RFC 8656).
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -22,9 +22,16 @@ const ALLOCATE_SUCCESS: [u8; 2] = [1, 3];
 const MAGIC_COOKIE: [u8; 4] = [0x21, 0x12, 0xa4, 0x42];
 const REQUESTED_TRANSPORT_UDP: [u8; 8] = [0, 0x19, 0, 4, 17, 0, 0, 0];
 const TRANSACTION_ID_BYTES: usize = 12;
+const ERROR_CODE: [u8; 2] = [0, 9];
+
+/// A working relay asks for credentials (401), or names another server (300).
+const PROPER_ERRORS: [u16; 2] = [300, 401];
 
 /// The type, the length, the magic cookie and the transaction id.
-type Header = [u8; 20];
+const HEADER_BYTES: usize = 20;
+
+/// The probe reads no more of a response. One fits into a packet.
+const RESPONSE_BYTES_MAX: usize = 1500;
 
 /// Where a server has answered.
 #[derive(PartialEq, Eq, Debug)]
@@ -39,6 +46,8 @@ pub(crate) enum Reached {
 enum Answer {
     Proper,
     RelaysForAnybody,
+    /// With this error code.
+    RelaysForNobody(u16),
 }
 
 /// The error says what the server does, and has no subject.
@@ -56,6 +65,7 @@ pub(crate) async fn probe(server: &IceServer) -> Result<Reached, String> {
         match ask_with_retries(server, address).await {
             Ok(Answer::Proper) => return Ok(reached),
             Ok(Answer::RelaysForAnybody) => return Err("asks for no password".to_owned()),
+            Ok(Answer::RelaysForNobody(code)) => return Err(format!("refuses to relay, with the error {code}")),
             Err(cause) => failure = format!("does not answer ({})", cause.kind()),
         }
     }
@@ -83,10 +93,27 @@ async fn ask(server: &IceServer, address: SocketAddr) -> io::Result<Answer> {
     let transaction = &seed::fresh()[..TRANSACTION_ID_BYTES];
     let request = request(server, transaction);
     let response = if server.is_tcp() { by_tcp(&request, address).await? } else { by_udp(&request, address).await? };
-    if !response.ends_with(transaction) {
-        return Err(io::ErrorKind::InvalidData.into());
+    let answered = response.split_at_checked(HEADER_BYTES).filter(|(header, _)| header.ends_with(transaction));
+    let (header, attributes) = answered.ok_or(io::ErrorKind::InvalidData)?;
+    if header.starts_with(&ALLOCATE_SUCCESS) {
+        return Ok(Answer::RelaysForAnybody);
     }
-    Ok(if response.starts_with(&ALLOCATE_SUCCESS) { Answer::RelaysForAnybody } else { Answer::Proper })
+
+    let refusal = error_code(attributes).filter(|code| server.is_turn() && !PROPER_ERRORS.contains(code));
+    Ok(refusal.map_or(Answer::Proper, Answer::RelaysForNobody))
+}
+
+/// RFC 8489 §14 and §14.8.
+fn error_code(mut attributes: &[u8]) -> Option<u16> {
+    loop {
+        let (kind, rest) = attributes.split_first_chunk::<2>()?;
+        let (length, rest) = rest.split_first_chunk::<2>()?;
+        if *kind == ERROR_CODE {
+            let [_, _, class, number] = *rest.first_chunk()?;
+            return Some(u16::from(class & 7) * 100 + u16::from(number));
+        }
+        attributes = rest.get(usize::from(u16::from_be_bytes(*length)).next_multiple_of(4)..)?;
+    }
 }
 
 /// A TURN server must refuse this allocation, which has no credentials.
@@ -97,21 +124,41 @@ fn request(server: &IceServer, transaction: &[u8]) -> Vec<u8> {
     [&kind[..], &length, &MAGIC_COOKIE, transaction, attributes].concat()
 }
 
-async fn by_tcp(request: &[u8], address: SocketAddr) -> io::Result<Header> {
+async fn by_tcp(request: &[u8], address: SocketAddr) -> io::Result<Vec<u8>> {
     let mut stream = TcpStream::connect(address).await?;
     stream.write_all(request).await?;
 
-    let mut header = Header::default();
-    stream.read_exact(&mut header).await?;
-    Ok(header)
+    let mut response = vec![0; HEADER_BYTES];
+    stream.read_exact(&mut response).await?;
+
+    let length = usize::from(u16::from_be_bytes([response[2], response[3]]));
+    stream.take(length.min(RESPONSE_BYTES_MAX) as u64).read_to_end(&mut response).await?;
+    Ok(response)
 }
 
-async fn by_udp(request: &[u8], address: SocketAddr) -> io::Result<Header> {
+async fn by_udp(request: &[u8], address: SocketAddr) -> io::Result<Vec<u8>> {
     let socket = UdpSocket::bind(any_address_like(address.ip())).await?;
     socket.connect(address).await?;
     socket.send(request).await?;
 
-    let mut header = Header::default();
-    socket.recv(&mut header).await?;
-    Ok(header)
+    let mut response = vec![0; RESPONSE_BYTES_MAX];
+    let length = socket.recv(&mut response).await?;
+    response.truncate(length);
+    Ok(response)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_error_code_is_found_after_a_padded_attribute_and_not_in_a_cut_response() {
+        let software = [0x80, 0x22, 0, 5, b'r', b'e', b'l', b'a', b'y', 0, 0, 0];
+        let attributes = [&software[..], &[0, 9, 0, 4, 0, 0, 4, 5]].concat();
+
+        assert_eq!(error_code(&attributes), Some(405));
+        for length in 0..attributes.len() {
+            assert_eq!(error_code(&attributes[..length]), None, "{length}");
+        }
+    }
 }
