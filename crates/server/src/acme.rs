@@ -23,13 +23,21 @@ pub(crate) use record::Record;
 /// The CA and the names that the settings call for.
 pub(crate) fn names(settings: &Settings, meta: &Meta) -> AcmeNames {
     let domain = ascii(settings.domain.to_string());
+    let host_of = |key: &str| {
+        let url = meta.service().get(key).filter(|_| !settings.websocket.is_behind_proxy)?;
+        https_host(url).filter(|host| host.parse::<IpAddr>().is_err()).map(ascii)
+    };
+
     let mut required = BTreeSet::from([domain.clone()]);
-    if !settings.websocket.is_behind_proxy {
-        let urls = ["web_url", "files_url"].into_iter().filter_map(|key| meta.service().get(key));
-        required.extend(urls.filter_map(|url| https_host(url)).filter(|host| host.parse::<IpAddr>().is_err()).map(ascii));
+    required.extend(host_of("web_url"));
+    let mut names = required.clone();
+    names.extend(host_of("files_url"));
+
+    // A restored site has no certificate. It must admit clients although the host of its uploads may still lead elsewhere.
+    if meta.acme().certificate.is_some() {
+        required.clone_from(&names);
     }
 
-    let mut names = required.clone();
     names.insert(ascii(settings.service_domain.to_string()));
     names.extend(meta.extra_acme_names());
 
