@@ -115,6 +115,11 @@ impl ArchiveQuery for Query {
             && selection.contains.as_deref().is_none_or(|text| archive::contains_phrase(&kept.message.content, text))
     }
 
+    fn stored_name(&self, selection: &Selection) -> Option<String> {
+        let with = wanted_sender(self, selection)?;
+        if with.to_bare() == self.room { with.resource().map(str::to_owned) } else { with.local().map(|name| format!("{name}@")) }
+    }
+
     fn hides(&self, index: u64, message: &ScannedMessage) -> bool {
         self.fetched != Some(index) && feed_only::is_archived_despite_hint(message.content)
     }

@@ -10,6 +10,7 @@ mod page;
 mod request;
 mod scanned;
 mod search;
+mod sieve;
 mod source;
 mod ties;
 pub mod unread;
@@ -24,6 +25,7 @@ use page::Found;
 pub use request::{ArchiveRequest, InvalidQuery, PagePosition, SEARCH_FIELDS, Selection, form, search_offer};
 pub use scanned::ScannedMessage;
 pub use search::{Words, contains_phrase};
+pub use sieve::Sieve;
 pub use source::{Extent, InMemory, MessagePage, MessageSource, Retention, Wanted, scan};
 
 /// Every stanza id begins with its log index, in this many hexadecimal digits.
@@ -61,6 +63,10 @@ pub trait ArchiveQuery {
     fn filters(&self, selection: &Selection) -> bool;
     /// Whether a message passes the filters `with`, `words` and `contains`.
     fn matches(&self, selection: &Selection, record: &Self::Record) -> bool;
+    /// A text that the stored record of each message has which passes the filter `with`.
+    fn stored_name(&self, selection: &Selection) -> Option<String> {
+        selection.with.as_ref()?.local().map(|name| format!("{name}@"))
+    }
     /// Whether no query may return the message at this log index. Such messages are rare, so each just leaves its page shorter.
     fn hides(&self, _index: u64, _message: &ScannedMessage) -> bool {
         false

@@ -11,7 +11,7 @@ use conclave_xmpp::{BareJid, Encoded, FullJid, Jid, StanzaName};
 use prost::Message;
 
 use crate::wire::{Decoded, Undecodable, room};
-pub use counted::CountedMessage;
+pub use counted::{CountedMessage, content_of_account, content_of_room};
 
 #[allow(missing_docs)]
 mod proto {

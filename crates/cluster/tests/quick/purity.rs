@@ -22,6 +22,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "idna",
             "jid",
             "jiff",
+            "memchr",
             "pbkdf2",
             "percent-encoding",
             "quick-xml",

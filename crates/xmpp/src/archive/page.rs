@@ -5,7 +5,7 @@ use compact_str::CompactString;
 use super::later_edits::LaterEdits;
 use super::source::SCANNED_AT_ONCE;
 use super::{
-    ArchiveQuery, ArchiveRecord, Joined, MessagePage, MessageSource, PagePosition, Placed, Selection, Wanted, result, ties,
+    ArchiveQuery, ArchiveRecord, Joined, MessagePage, MessageSource, PagePosition, Placed, Selection, Sieve, Wanted, result, ties,
 };
 use crate::element::escaped_len;
 use crate::{Element, Encoded, Stamp, ns};
@@ -17,6 +17,9 @@ const PAGE_BYTES_MAX: usize = 256 * 1024;
 /// A search stops after scanning this many bytes of content. `SCANNED_MAX` limits only the number of messages, and long
 /// messages could keep the reading thread busy for seconds.
 const LOOKED_AT_BYTES_MAX: usize = 16 * 1024 * 1024;
+
+/// So many bytes that a [`Sieve`] has rejected take no longer than one that is searched.
+const REJECTED_BYTES_PER_BYTE: usize = 4;
 
 /// The maximum number of messages that one page scans for words. Few clients follow the cursor of an empty page.
 const SEARCHED_MAX: usize = 100_000;
@@ -59,7 +62,8 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
     ) -> Result<Found<'a, Q>, S::Damage> {
         let (query, selection) = (self.query, self.selection);
         let max = if query.filters(selection) { self.scanned_max() } else { selection.max };
-        let (complete, reached) = search(wanted, max, source, |page| self.add_matches(page, wanted.newest, source))?;
+        let (complete, reached) =
+            search(wanted, max, self.sieve(), source, |page| self.add_matches(page, wanted.newest, source))?;
         let count = source.count().filter(|_| selection.takes_all());
         Ok(Found { complete, reached, count, ..self })
     }
@@ -71,11 +75,15 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
         source: &Joined<S>,
     ) -> Result<Found<'a, Q>, S::Damage> {
         let mut count = 0;
-        let (is_all, _) = search(wanted, self.scanned_max(), source, |page| {
+        let (is_all, _) = search(wanted, self.scanned_max(), self.sieve(), source, |page| {
             count += self.matches_among(page, wanted.newest, source)?.len() as u64;
             Ok(true)
         })?;
         Ok(Found { complete: is_all && count == 0, count: is_all.then_some(count), ..self })
+    }
+
+    fn sieve(&self) -> Option<Sieve> {
+        Sieve::new(self.query.stored_name(self.selection).as_deref(), &self.selection.words)
     }
 
     fn scanned_max(&self) -> usize {
@@ -111,7 +119,7 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
         Ok(places)
     }
 
-    /// Adds the matches among consecutive messages. Returns false if not all of them fit.
+    /// Adds the matches among the messages of a batch. Returns false if not all of them fit.
     fn add_matches<S: MessageSource<Record = Q::Record>>(
         &mut self,
         messages: &[Placed<Q::Record>],
@@ -172,6 +180,7 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
 fn search<S: MessageSource>(
     mut wanted: Wanted,
     max: usize,
+    sieve: Option<Sieve>,
     source: &Joined<S>,
     mut visit: impl FnMut(&[Placed<S::Record>]) -> Result<bool, S::Damage>,
 ) -> Result<(bool, Option<CompactString>), S::Damage> {
@@ -179,11 +188,16 @@ fn search<S: MessageSource>(
     loop {
         wanted.max = left.min(SCANNED_AT_ONCE);
         left -= wanted.max;
-        let MessagePage { messages, complete } = source.page(&wanted)?;
+        let MessagePage { messages, complete } = match &sieve {
+            Some(sieve) => source.page_by(&wanted, |part, wanted| part.sifted_page(wanted, sieve))?,
+            None => source.page(&wanted)?,
+        };
         wanted.pass(&messages);
         bytes += messages.iter().map(ArchiveRecord::bytes).sum::<usize>();
+        let rejected_bytes = sieve.as_ref().map_or(0, Sieve::rejected_bytes) / REJECTED_BYTES_PER_BYTE;
+
         let took_all = visit(&messages)?;
-        if complete || !took_all || left == 0 || bytes >= LOOKED_AT_BYTES_MAX {
+        if complete || !took_all || left == 0 || bytes + rejected_bytes >= LOOKED_AT_BYTES_MAX {
             let reached = if wanted.newest { messages.first() } else { messages.last() };
             return Ok((complete && took_all, reached.map(|kept| kept.stanza_id().into())));
         }

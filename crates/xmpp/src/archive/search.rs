@@ -47,6 +47,12 @@ impl Words {
         self.0.is_empty()
     }
 
+    /// The parts of the words between spaces and punctuation, which XML may escape.
+    pub(super) fn pieces(&self) -> impl Iterator<Item = &str> {
+        let is_separator = |letter: char| letter.is_ascii() && !letter.is_ascii_alphanumeric();
+        self.0.iter().flat_map(move |word| word.split(is_separator)).filter(|piece| !piece.is_empty())
+    }
+
     /// Whether each word is part of a body or a subject. `content` has the payloads of a stored message.
     pub fn are_in(&self, content: &str) -> bool {
         if self.is_empty() {

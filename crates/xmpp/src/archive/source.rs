@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 
-use super::ArchiveRecord;
 use super::joined::LIVE;
+use super::{ArchiveRecord, Sieve};
 use crate::Timestamp;
 use crate::stamp::TIES_MAX;
 
@@ -62,6 +62,12 @@ pub trait MessageSource {
     fn page(&self, wanted: &Wanted) -> Result<MessagePage<Self::Record>, Self::Damage>;
     /// The same page for an unread count, which reads hundreds of messages. A source on disk can decode less of each.
     fn page_to_count(&self, wanted: &Wanted) -> Result<MessagePage<impl ArchiveRecord + use<Self>>, Self::Damage> {
+        self.page(wanted)
+    }
+
+    /// The same page, but it may lack the messages that `sieve` rejects. It keeps its first and its last message, and
+    /// the neighbours that have the time of a kept message.
+    fn sifted_page(&self, wanted: &Wanted, _sieve: &Sieve) -> Result<MessagePage<Self::Record>, Self::Damage> {
         self.page(wanted)
     }
 

@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 use conclave_accounts::features::wipes::blank_tombstone;
 use conclave_archive::{ArchiveReader, Damage, Record, RecordPage, RecordQuery, imported_part};
 use conclave_cluster::wire::Undecodable;
-use conclave_cluster::wire::archive::{AccountRecord, CountedMessage, decode, decode_of_account, encode};
+use conclave_cluster::wire::archive::{
+    AccountRecord, CountedMessage, content_of_account, content_of_room, decode, decode_of_account, encode,
+};
 use conclave_muc::archive::{ArchivedMessage, Extent, MessagePage, MessageSource, Retention, Wanted, feed_only_archive};
 use conclave_muc::effect::GroupchatMessage;
 use conclave_muc::trimming::PartEnds;
 use conclave_xmpp::archive::joined::{older_part, position_in};
-use conclave_xmpp::archive::{AccountMessage, ArchiveRecord};
+use conclave_xmpp::archive::{AccountMessage, ArchiveRecord, Sieve};
 use conclave_xmpp::stamp::TIES_MAX;
 use conclave_xmpp::{BareJid, Fragment, Timestamp};
 
@@ -46,6 +48,8 @@ pub(super) trait Decode {
     /// What an unread count needs of a message.
     type Counted: ArchiveRecord;
 
+    /// The XML in the body of a record.
+    fn content(body: &[u8]) -> Option<&[u8]>;
     fn read(&self, record: &Record) -> Result<Self::Message, Unreadable>;
     fn read_to_count(&self, record: Record) -> Result<Self::Counted, Unreadable>;
 
@@ -66,6 +70,10 @@ pub(crate) enum Unreadable {
 impl Decode for Source<Account<'_>> {
     type Message = AccountMessage;
     type Counted = AccountMessage;
+
+    fn content(body: &[u8]) -> Option<&[u8]> {
+        content_of_account(body)
+    }
 
     fn read(&self, record: &Record) -> Result<AccountMessage, Unreadable> {
         let body = if record.body.is_empty() { Ok(self.wiped(record)) } else { decode_of_account(&record.body) };
@@ -107,6 +115,10 @@ impl Source<Account<'_>> {
 impl Decode for Source<Room<'_>> {
     type Message = ArchivedMessage;
     type Counted = CountedMessage;
+
+    fn content(body: &[u8]) -> Option<&[u8]> {
+        content_of_room(body)
+    }
 
     fn read(&self, record: &Record) -> Result<ArchivedMessage, Unreadable> {
         if record.body.is_empty() {
@@ -181,6 +193,21 @@ where
     fn page(&self, wanted: &Wanted) -> Result<MessagePage<Self::Record>, Unreadable> {
         let page = self.records(wanted)?;
         let messages = page.records.iter().map(|record| self.read(record)).collect::<Result<_, _>>()?;
+        Ok(MessagePage { messages, complete: page.complete })
+    }
+
+    fn sifted_page(&self, wanted: &Wanted, sieve: &Sieve) -> Result<MessagePage<Self::Record>, Unreadable> {
+        let page = self.records(wanted)?;
+        let ends = [page.records.first(), page.records.last()];
+
+        // A wiped record has no body. Its tombstone may match.
+        let is_needed = |record: &Record| {
+            let is_end = ends.iter().flatten().any(|end| end.index == record.index);
+            is_end || record.body.is_empty() || sieve.passes(&record.body, Self::content)
+        };
+        let bursts = page.records.chunk_by(|one, next| one.time_ms == next.time_ms).filter(|burst| burst.iter().any(is_needed));
+
+        let messages = bursts.flatten().map(|record| self.read(record)).collect::<Result<_, _>>()?;
         Ok(MessagePage { messages, complete: page.complete })
     }
 

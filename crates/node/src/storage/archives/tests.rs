@@ -10,7 +10,8 @@ use conclave_muc::Service;
 use conclave_muc::archive::{ArchiveRequest, ArchivedMessage, Retention, Selection, Tombstone};
 use conclave_muc::effect::GroupchatMessage;
 use conclave_xmpp::archive::joined::older_part;
-use conclave_xmpp::{BareJid, Fragment, Head, Iq, IqKind, Timestamp};
+use conclave_xmpp::archive::{InMemory, PagePosition, Words};
+use conclave_xmpp::{BareJid, Fragment, Head, Iq, IqKind, Jid, Nick, Timestamp};
 
 use super::*;
 
@@ -177,6 +178,34 @@ async fn damage_is_found_and_named_and_old_messages_go() {
     let name = file.file_name().unwrap().to_str().unwrap().to_owned();
     assert_eq!(lacks, [(7, Lack { upto: None, damaged: vec![name] })]);
     assert!(said(&archives).await.is_err());
+}
+
+#[tokio::test]
+async fn a_search_on_disk_gives_the_bytes_of_one_in_memory() {
+    let line = |index: u64| {
+        let text = ["tea", "Milk", "TÉA", "cake", "milk &amp; honey", "water", "bread"][(index * index % 41 % 7) as usize];
+        let nick = Some(Nick::from_stored(["Ann", "Annie", "Bo"][(index % 11 % 3) as usize]));
+        let message = GroupchatMessage { nick, time: Timestamp(DAY_MS + index / 3), ..message(index, text) };
+        ArchivedMessage { archive: 3, index, message: Arc::new(message), sender: None }
+    };
+    let lines = Vec::from_iter((3..350).map(line));
+    let (_dir, archives) = start();
+    archives.begin(7, 0);
+    archives.keep(7, &Vec::from_iter(lines.iter().cloned().map(Archived::Kept)));
+
+    for (words, with) in [("tea", None), ("milk &", None), ("nothing", None), ("", Some("r@c/Annie")), ("cake", Some("r@c/Ann"))]
+    {
+        for (page, max) in
+            [(PagePosition::First, 7), (PagePosition::Last, 7), (PagePosition::First, 200), (PagePosition::Last, 200)]
+        {
+            let with = with.map(|jid| Jid::parse(jid).unwrap());
+            let selection = Selection { words: Words::parse(words).unwrap(), with, page, max, ..Selection::default() };
+            let asked = Query { asked: ArchiveRequest::Messages(Box::new(selection)), ..query(Selection::default()) };
+
+            let Ok(expected) = answer(&asked, &InMemory(&lines));
+            assert_eq!(archives.answer(7, asked, &Requester::local(room())).await.unwrap(), expected, "{words}, {max}");
+        }
+    }
 }
 
 #[tokio::test]
