@@ -11,7 +11,17 @@ pub struct WhichRooms {
     pub max: u32,
 }
 
+/// A shard's share of a page exceeds its mean by more than this many standard deviations only rarely.
+const SHARE_DEVIATIONS: usize = 4;
+
 impl WhichRooms {
+    /// Asks each of `shards` homes for so many rooms that the merged page nearly always has `wanted`, or all that follow.
+    pub fn share_of(after: String, wanted: usize, shards: usize) -> WhichRooms {
+        let mean = wanted.div_ceil(shards.max(1));
+        let share = wanted.min(mean + SHARE_DEVIATIONS * mean.isqrt());
+        WhichRooms { after, max: u32::try_from(share + 1).unwrap_or(u32::MAX) }
+    }
+
     /// Merges the sorted answers of the homes into a sorted page without gaps. Also returns whether more rooms follow.
     pub fn merge(&self, mut answers: Vec<Vec<RoomLine>>) -> (Vec<RoomLine>, bool) {
         debug_assert!(self.max >= 2, "a page must advance the cursor");

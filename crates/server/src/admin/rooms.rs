@@ -25,6 +25,8 @@ pub trait Rooms: Send + Sync {
     fn has_account(&self, account: &BareJid) -> bool;
     /// The names of the groups that have the room.
     fn groups_of(&self, room: &BareJid) -> Vec<String>;
+    /// Over how many shards the rooms are spread.
+    fn shards(&self) -> usize;
     /// One page of the rooms, and whether more follow.
     async fn list(&self, which: WhichRooms) -> Result<(Vec<RoomRow>, bool), String>;
     /// Describes a room and its home. The result names the shard's home even if the room does not exist.

@@ -36,6 +36,10 @@ impl Rooms for Node {
         self.cluster.meta().borrow().teams().of_room(room).map(|team| team.name.clone()).collect()
     }
 
+    fn shards(&self) -> usize {
+        self.hub.shards().len()
+    }
+
     async fn list(&self, which: WhichRooms) -> Result<(Vec<RoomRow>, bool), String> {
         let (rooms, more) = self.hub.rooms(&which).await.map_err(|shards| {
             format!("cannot list all rooms: no response from the homes of shards {}; retry", ranges(&shards))

@@ -14,7 +14,7 @@ use crate::admin::cluster::units::span;
 use crate::admin::cluster::utc;
 use crate::admin::pages::{HOME_ROWS_ASKED, page, page_from_home};
 use crate::admin::rooms::{AffiliationLine, ModerationLine};
-use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, Operation, Page, Query, RoomChanged};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, LIST_MAX, Operation, Page, Query, RoomChanged};
 use crate::args::positive_seconds;
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{Address, Affiliation, After, ReasonText, ReservedNick, RoomName, Seconds};
@@ -35,7 +35,8 @@ impl Query for RoomAffiliations {
     async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<AffiliationLine>> {
         // Any text is a cursor, but the room takes only a JID.
         let after = self.after.as_deref().and_then(|text| BareJid::parse_lenient(text).ok().filter(|jid| jid.as_str() == text));
-        let max = if after.is_some() == self.after.is_some() { HOME_ROWS_ASKED } else { usize::MAX };
+        let rows = if context.call.is_some() { LIST_MAX + 1 } else { HOME_ROWS_ASKED };
+        let max = if after.is_some() == self.after.is_some() { rows } else { usize::MAX };
         let listed = context.rooms().read(&self.room, ServiceRequest::ListAffiliations { after, max }, Listed::read).await?;
         Ok(page_from_home(listed.into_iter().map(affiliation), self.after.as_deref()))
     }

@@ -55,9 +55,20 @@ pub struct RoomList {
 impl Query for RoomList {
     async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<RoomRow>> {
         let prefix = Prefix::new(self.prefix.as_deref());
-        // One shard alone must be able to fill the largest page of the HTTP API.
-        let which = WhichRooms { after: prefix.cursor(self.after.as_deref()).to_owned(), max: LIST_MAX as u32 + 1 };
-        let (mut fetched, homes_have_more) = in_time(context.rooms().list(which)).await?;
+        let cursor = prefix.cursor(self.after.as_deref());
+        let rooms = context.rooms();
+
+        // One shard alone must be able to fill the largest page of the HTTP API. That keeps no more, so it tries less first.
+        let whole = WhichRooms { after: cursor.to_owned(), max: LIST_MAX as u32 + 1 };
+        let first = if context.call.is_some() {
+            WhichRooms::share_of(cursor.to_owned(), LIST_MAX, rooms.shards())
+        } else {
+            whole.clone()
+        };
+        let (mut fetched, homes_have_more) = match in_time(rooms.list(first)).await? {
+            (few, true) if few.len() < LIST_MAX => in_time(rooms.list(whole)).await?,
+            enough => enough,
+        };
 
         let all_match = fetched.iter().all(|row| prefix.matches(&row.room));
         fetched.retain(|row| prefix.matches(&row.room));

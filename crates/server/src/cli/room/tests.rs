@@ -56,6 +56,10 @@ impl Target for House {
 
 #[tonic::async_trait]
 impl Rooms for House {
+    fn shards(&self) -> usize {
+        1
+    }
+
     fn domains(&self) -> Domains {
         Domains {
             accounts: BareJid::parse("localhost").unwrap(),

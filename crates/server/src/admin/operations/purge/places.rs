@@ -16,8 +16,8 @@ use crate::admin::operations::in_time;
 use crate::admin::room_actions::NotDone;
 use crate::admin::rooms::Rooms;
 
-/// How many rooms one step lists of each shard.
-const LISTED_MAX: u32 = 20;
+/// How many rooms one step lists, roughly.
+const LISTED_MAX: usize = 20;
 
 /// No address of a room begins like this.
 const TRASH_PREFIX: &str = "trash:";
@@ -125,7 +125,8 @@ impl<'a> Places<'a> {
     }
 
     async fn list_existing(&mut self, after: &str) -> Result<(), AdminError> {
-        let (rows, has_more) = in_time(self.node.list(WhichRooms { after: after.to_owned(), max: LISTED_MAX })).await?;
+        let (rows, has_more) =
+            in_time(self.node.list(WhichRooms::share_of(after.to_owned(), LISTED_MAX, self.node.shards()))).await?;
         self.queue.extend(rows.iter().map(|row| Place { room: BareJid::from_stored(&row.room), trashed: None }));
 
         if has_more {
@@ -154,7 +155,7 @@ impl<'a> Places<'a> {
 
             let lines = answer.lines.into_iter();
             places.extend(lines.map(|line| Place { room: line.room, trashed: Some(TrashId { shard, id: line.id }) }));
-            if answer.has_more || places.len() > LISTED_MAX as usize {
+            if answer.has_more || places.len() > LISTED_MAX {
                 rest = Rest::NextStep;
                 break;
             }
