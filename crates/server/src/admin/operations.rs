@@ -19,6 +19,7 @@ pub mod cluster;
 pub mod conversations;
 pub mod deletions;
 pub mod drill;
+pub mod exports;
 pub mod feed;
 pub mod files;
 pub mod invitation_preview;
@@ -195,6 +196,8 @@ protocol::requests! {
     "find_unused_imports": account_moves::FindUnusedImports => account_moves::UnusedImports as "unused_imports";
     "import_room": room_moves::ImportRoom => room_moves::RoomImport as "room_import";
     "import_messages": room_moves::ImportMessages => RoomChanged as "room_changed";
+    "export_many": exports::ExportMany => exports::FirstPages as "first_pages", max LARGE_BYTES_MAX;
+    "find_join_requests": exports::FindJoinRequests => exports::RoomsWithRequests as "rooms_with_requests";
     "export_room": room_moves::ExportRoom => Exported as "exported", max LARGE_BYTES_MAX;
 }
 

@@ -158,8 +158,14 @@ impl PartFile {
     /// Syncs the file, and renames it to `path`.
     pub fn keep(mut self, path: &Path) -> io::Result<()> {
         self.sync()?;
-        self.file.into_inner().map_err(io::IntoInnerError::into_error)?.inner.persist(path)?;
+        self.keep_unsynced(path)?;
         File::open(folder_of(path))?.sync_all()
+    }
+
+    /// Renames the file to `path`. The caller must sync the file system before it reports a success.
+    pub fn keep_unsynced(self, path: &Path) -> io::Result<()> {
+        self.file.into_inner().map_err(io::IntoInnerError::into_error)?.inner.persist(path)?;
+        Ok(())
     }
 }
 

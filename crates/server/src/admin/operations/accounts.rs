@@ -245,7 +245,10 @@ impl Operation for UserExport {
         if generation_now().as_ref() != Some(&generation) {
             return Err(AdminError::absent(format!("{account} was deleted during the export")));
         }
-        info!(name: "account_exported", %account, page = %cursor, "account data exported");
+        // A command always begins with the first page, and a site has many thousands of accounts.
+        if self.page.is_none() || context.call.is_some() {
+            info!(name: "account_exported", %account, page = %cursor, "account data exported");
+        }
         Ok(Exported { xml: page.xml, next: page.next.map(|next| format!("{next}.{generation}")) })
     }
 }

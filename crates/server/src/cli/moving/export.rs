@@ -7,19 +7,21 @@ use clap::{Args, ValueEnum};
 use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_muc::moving::{ArchivePage, RoomHead};
 use conclave_xmpp::{BareJid, Element, stanza_text};
+use indicatif::ProgressBar;
 
-use super::folder::{ACCOUNTS, NewFile, check_unused};
+use super::folder::{self, ACCOUNTS, NewFile, check_unused};
 use super::report::{Fate, Kind, Remark, Report};
-use super::{Failure, ask, in_parallel, progress, room_file, terms};
-use crate::admin::Exported;
-use crate::admin::call::CliError;
+use super::room_file::RoomWriter;
+use super::{Failure, ask, in_parallel, progress, terms};
+use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::account_moves::ExportAccount;
 use crate::admin::operations::accounts::{UserExport, UserList};
-use crate::admin::operations::join_requests::RoomRequests;
+use crate::admin::operations::exports::{EXPORT_NAMES_MAX, ExportKind, ExportMany, FindJoinRequests, FirstPages};
 use crate::admin::operations::room_moves::{ExportRoom, ImportTerms};
 use crate::admin::operations::rooms::RoomList;
 use crate::admin::operations::suspensions::UserLines;
 use crate::admin::operations::teams::GroupList;
+use crate::admin::{Exported, SocketRequest};
 use crate::args::WhichNode;
 use crate::cli::bulk::NodeDisk;
 use crate::cli::{ban, listing};
@@ -55,12 +57,21 @@ enum Server {
     Ejabberd,
 }
 
+impl ExportArgs {
+    fn is_for_ejabberd(&self) -> bool {
+        self.reader == Some(Server::Ejabberd)
+    }
+}
+
 pub fn run(asked: &ExportArgs, out: &mut impl Write) -> Result<(), CliError> {
     check_unused(&asked.folder)?;
     let terms = terms(&asked.node)?;
     let report = Report::default();
     let ended = export(asked, &terms, &report);
-    report.print(ended, out)
+
+    // The report counts the files that were written before a failure too.
+    let synced = folder::sync(&asked.folder);
+    report.print(ended.and(synced), out)
 }
 
 fn export(asked: &ExportArgs, terms: &ImportTerms, report: &Report) -> Result<(), CliError> {
@@ -102,33 +113,82 @@ fn note_groups_and_bans(node: &WhichNode, report: &Report) -> Result<(), CliErro
 }
 
 fn note_join_requests(node: &WhichNode, rooms: &[String], report: &Report) -> Result<(), CliError> {
-    in_parallel(rooms.iter(), |room| {
-        let waiting = listing::all(node, |after| RoomRequests { room: room.clone(), after })?;
-        if !waiting.is_empty() {
+    in_parallel(rooms.chunks(EXPORT_NAMES_MAX), |rooms| {
+        for room in obtain(node, &FindJoinRequests { rooms: rooms.to_vec() })?.rooms {
             report.note(Remark::Loss, room, "requests to join; `conclave room requests` shows them");
         }
         Ok(())
     })
 }
 
-fn export_accounts(asked: &ExportArgs, terms: &ImportTerms, disk: &NodeDisk, report: &Report) -> Result<(), CliError> {
-    let accounts = listing::all(&asked.node, |after| UserLines(UserList { after, prefix: None, or_name: None }))?;
-    in_parallel(progress::bar("exporting accounts", accounts.len() as u64).wrap_iter(accounts.iter()), |line| {
-        if line.suspended {
-            report.note(Remark::Warning, &line.account, "the account is suspended, which other servers ignore");
+/// The pages of one account or room.
+struct Pages<'a> {
+    node: &'a WhichNode,
+    /// The first ones, if they have come with those of others.
+    first: std::vec::IntoIter<Exported>,
+}
+
+impl Pages<'_> {
+    /// `request` asks for the page that follows.
+    fn next(&mut self, request: &impl SocketRequest<Output = Exported>) -> Result<Exported, Failure> {
+        self.first.next().map_or_else(|| ask(self.node, request), Ok)
+    }
+}
+
+/// Runs `write` for each name. It syncs after each request's files, so that a node on the same disk meets no large flush.
+fn export_each(
+    asked: &ExportArgs,
+    kind: ExportKind,
+    names: &[String],
+    bar: &ProgressBar,
+    write: impl Fn(&str, Pages<'_>) -> Result<(), CliError> + Sync,
+) -> Result<(), CliError> {
+    let node = &asked.node;
+    in_parallel(names.chunks(EXPORT_NAMES_MAX), |mut names| {
+        while !names.is_empty() {
+            let FirstPages { mut pages } = obtain(node, &ExportMany { kind, names: names.to_vec() })?;
+            if pages.is_empty() {
+                pages.push(Vec::new());
+            }
+
+            let (done, rest) = names.split_at(pages.len().min(names.len()));
+            for (name, first) in done.iter().zip(pages) {
+                write(name, Pages { node, first: first.into_iter() })?;
+                bar.inc(1);
+            }
+            names = rest;
         }
-        report.settle(Kind::Accounts, &line.account, export_account(asked, terms, disk, &line.account, report)).map(drop)
+        folder::sync(&asked.folder)
     })
 }
 
-fn export_account(asked: &ExportArgs, terms: &ImportTerms, disk: &NodeDisk, name: &str, report: &Report) -> Result<(), Failure> {
+fn export_accounts(asked: &ExportArgs, terms: &ImportTerms, disk: &NodeDisk, report: &Report) -> Result<(), CliError> {
+    let accounts = listing::all(&asked.node, |after| UserLines(UserList { after, prefix: None, or_name: None }))?;
+    for line in accounts.iter().filter(|line| line.suspended) {
+        report.note(Remark::Warning, &line.account, "the account is suspended, which other servers ignore");
+    }
+
+    let names = Vec::from_iter(accounts.into_iter().map(|line| line.account));
+    let kind = ExportKind::Accounts { for_ejabberd: asked.is_for_ejabberd(), with_offline: terms.takes_direct_messages };
+    export_each(asked, kind, &names, &progress::bar("exporting accounts", names.len() as u64), |name, pages| {
+        report.settle(Kind::Accounts, name, export_account(asked, terms, disk, name, pages, report)).map(drop)
+    })
+}
+
+fn export_account(
+    asked: &ExportArgs,
+    terms: &ImportTerms,
+    disk: &NodeDisk,
+    name: &str,
+    mut pages: Pages<'_>,
+    report: &Report,
+) -> Result<(), Failure> {
     let mut file = NewFile::create(&asked.folder.join(ACCOUNTS), &BareJid::from_stored(name), disk)?;
-    let first = ExportAccount { name: name.to_owned(), for_ejabberd: asked.reader == Some(Server::Ejabberd) };
-    let mut page = ask(&asked.node, &first)?;
+    let mut page = pages.next(&ExportAccount { name: name.to_owned(), for_ejabberd: asked.is_for_ejabberd() })?;
     file.write(&page.xml)?;
 
     if terms.takes_direct_messages {
-        let offline = ask(&asked.node, &UserExport { name: name.to_owned(), page: Some(ExportCursor::Offline.to_string()) })?;
+        let offline = pages.next(&UserExport { name: name.to_owned(), page: Some(ExportCursor::Offline.to_string()) })?;
         if !asked.no_personal_archives {
             // An empty list makes an import remove the messages of an earlier export, which the user has read since.
             let is_needed = offline.xml.is_empty() && asked.reader.is_none();
@@ -141,7 +201,7 @@ fn export_account(asked: &ExportArgs, terms: &ImportTerms, disk: &NodeDisk, name
     let end = ExportPage::last(String::new()).xml;
     let mut skips = false;
     while page.next.is_some() {
-        page = ask(&asked.node, &UserExport { name: name.to_owned(), page: page.next })?;
+        page = pages.next(&UserExport { name: name.to_owned(), page: page.next })?;
         if skips && page.xml != end {
             report.note(Remark::Omission, name, WITHOUT_MESSAGES);
             file.write(&end)?;
@@ -151,15 +211,15 @@ fn export_account(asked: &ExportArgs, terms: &ImportTerms, disk: &NodeDisk, name
         // The messages begin with the third page.
         skips = asked.no_personal_archives;
     }
-    file.keep()?;
+    file.keep_unsynced()?;
     report.count(Kind::Accounts, Fate::Written, 1);
     Ok(())
 }
 
 fn export_rooms(asked: &ExportArgs, disk: &NodeDisk, report: &Report) -> Result<(), CliError> {
     let rooms = persistent_rooms(&asked.node, report)?;
-    in_parallel(progress::bar("exporting rooms", rooms.len() as u64).wrap_iter(rooms.iter()), |room| {
-        if let Some(messages) = report.settle(Kind::Rooms, room, export_room(asked, disk, room))? {
+    export_each(asked, ExportKind::Rooms, &rooms, &progress::bar("exporting rooms", rooms.len() as u64), |room, pages| {
+        if let Some(messages) = report.settle(Kind::Rooms, room, export_room(asked, disk, room, pages))? {
             report.count(Kind::Rooms, Fate::Written, 1);
             report.count(Kind::Messages, Fate::Written, messages);
         }
@@ -167,16 +227,22 @@ fn export_rooms(asked: &ExportArgs, disk: &NodeDisk, report: &Report) -> Result<
     })
 }
 
-fn export_room(asked: &ExportArgs, disk: &NodeDisk, room: &str) -> Result<u64, Failure> {
-    let room = BareJid::from_stored(room);
-    let head = read_page(&asked.node, &room, None)?.results;
-    let head = RoomHead::of(room, head.into_iter().flat_map(Element::into_children))?;
+fn export_room(asked: &ExportArgs, disk: &NodeDisk, room: &str, mut pages: Pages<'_>) -> Result<u64, Failure> {
+    let mut read = |page| parsed(pages.next(&ExportRoom { room: room.to_owned(), page })?);
+    let head = read(None)?.results;
+    let head = RoomHead::of(BareJid::from_stored(room), head.into_iter().flat_map(Element::into_children))?;
 
-    room_file::write(&asked.folder, &head, disk, |after| read_page(&asked.node, &head.jid, Some(after.unwrap_or_default())))
+    let mut writer = RoomWriter::create(&asked.folder, &head, disk)?;
+    let messages = writer.push_archive(|after| read(Some(after.unwrap_or_default())))?;
+    writer.finish()?.keep_unsynced()?;
+    Ok(messages)
 }
 
 /// See [`ExportRoom::page`].
 pub(super) fn read_page(node: &WhichNode, room: &BareJid, page: Option<String>) -> Result<ArchivePage, Failure> {
-    let Exported { xml, next } = ask(node, &ExportRoom { room: room.to_string(), page })?;
+    parsed(ask(node, &ExportRoom { room: room.to_string(), page })?)
+}
+
+fn parsed(Exported { xml, next }: Exported) -> Result<ArchivePage, Failure> {
     Ok(ArchivePage { results: stanza_text::elements(xml.as_bytes()).map_err(|fault| fault.0)?, next })
 }

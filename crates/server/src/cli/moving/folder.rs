@@ -81,6 +81,20 @@ impl NewFile {
     pub fn keep(self) -> Result<(), CliError> {
         self.file.keep(&self.path).map_err(|cause| unwritten(&self.path, &cause))
     }
+
+    /// Until [`sync`] has followed, a power loss can cut the file.
+    /// One call of that for many files is far quicker than two syncs for each.
+    pub fn keep_unsynced(self) -> Result<(), CliError> {
+        self.file.keep_unsynced(&self.path).map_err(|cause| unwritten(&self.path, &cause))
+    }
+}
+
+/// Syncs the file system of `dir`, if that exists.
+pub(super) fn sync(dir: &Path) -> Result<(), CliError> {
+    match File::open(dir) {
+        Err(cause) if cause.kind() == ErrorKind::NotFound => Ok(()),
+        opened => opened.and_then(|dir| Ok(rustix::fs::syncfs(dir)?)).map_err(|cause| unwritten(dir, &cause)),
+    }
 }
 
 pub(super) fn unlisted(dir: &Path, cause: &io::Error) -> CliError {

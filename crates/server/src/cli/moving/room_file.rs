@@ -88,27 +88,38 @@ impl RoomWriter {
         self.0.write(&line)
     }
 
-    pub fn keep(mut self) -> Result<(), CliError> {
+    pub fn keep(self) -> Result<(), CliError> {
+        self.finish()?.keep()
+    }
+
+    pub fn finish(mut self) -> Result<NewFile, CliError> {
         self.0.write("\n</room>\n")?;
-        self.0.keep()
+        Ok(self.0)
+    }
+
+    /// Writes an archive of Conclave. `page` reads it after a stanza id. Returns the number of messages.
+    pub fn push_archive(&mut self, mut page: impl FnMut(Option<String>) -> Result<ArchivePage, Failure>) -> Result<u64, Failure> {
+        let (mut after, mut messages) = (None, 0);
+        loop {
+            let ArchivePage { results, next } = page(after)?;
+            results.iter().try_for_each(|result| self.push(result))?;
+            (after, messages) = (next, messages + results.len() as u64);
+            if after.is_none() {
+                return Ok(messages);
+            }
+        }
     }
 }
 
-/// Writes the file of one of Conclave's rooms. `page` reads the archive after a stanza id. Returns the number of messages.
+/// Writes the file of one of Conclave's rooms. See [`RoomWriter::push_archive`].
 pub(in crate::cli) fn write(
     folder: &Path,
     head: &RoomHead,
     disk: &NodeDisk,
     page: impl Fn(Option<String>) -> Result<ArchivePage, Failure>,
 ) -> Result<u64, Failure> {
-    let (mut writer, mut after, mut messages) = (RoomWriter::create(folder, head, disk)?, None, 0);
-    loop {
-        let ArchivePage { results, next } = page(after)?;
-        results.iter().try_for_each(|result| writer.push(result))?;
-        (after, messages) = (next, messages + results.len() as u64);
-        if after.is_none() {
-            writer.keep()?;
-            return Ok(messages);
-        }
-    }
+    let mut writer = RoomWriter::create(folder, head, disk)?;
+    let messages = writer.push_archive(page)?;
+    writer.keep()?;
+    Ok(messages)
 }
