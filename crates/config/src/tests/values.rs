@@ -49,7 +49,7 @@ fn a_wrong_value_is_shown_with_what_is_allowed() {
         conclave.toml:4:7: `dir` cannot be ""; it takes a directory, which is created if it is missing
         conclave.toml:4:18: `service_domain` cannot be "rooms@example.org" (this is an account, not a domain); it takes the domain of the rooms, such as "conference.example.org"
         conclave.toml:4:10: `admins` cannot be ["admin"] ("admin" has no @); it takes a list of accounts, such as "admin@example.org"
-        conclave.toml:4:10: `admins` cannot be "admin@example.org"; it takes a list of accounts, such as "admin@example.org"
+        conclave.toml:4:10: `admins` cannot be "admin@example.org" (a list needs brackets: ["admin@example.org"]); it takes a list of accounts, such as "admin@example.org"
         conclave.toml:4:7: `c2s` cannot be ["localhost:5222"] ("localhost:5222" is not an IP address with a port); it takes a list of IP addresses with ports, such as "[::]:5222" (which includes IPv4) or "127.0.0.1:5222"
         conclave.toml:4:11: `c2s_tls` cannot be [5223]; it takes a list of IP addresses with ports, such as "[::]:5222" (which includes IPv4) or "127.0.0.1:5222"
         conclave.toml:4:23: `password_iterations` cannot be 1000; it takes a number from 4096 to 10000000 (iterations)"#]]
