@@ -16,8 +16,8 @@ use crate::PROGRAM;
 /// How long faults come and go in each run.
 const SAFETY: Duration = Duration::from_secs(8);
 
-/// How many runs play at the same time.
-const ABREAST: usize = 2;
+/// Three unoptimised nodes and their clients keep so many cores busy. With fewer, a run misses the deadlines of its last checks.
+const CORES_OF_A_RUN: usize = 2;
 
 /// Short plans. Two have full disks, a tight limit, damage in all copies, replacements and removals. The third has typos.
 const OPERATOR_SEEDS: [u64; 3] = [1, 6, 10_003];
@@ -33,8 +33,9 @@ fn what_runs_found_once_stays_mended() {
     let played: Vec<_> = all.into_iter().filter(|regression| regression.always || every).collect();
     let next = AtomicUsize::new(0);
     let play = || std::iter::from_fn(|| played.get(next.fetch_add(1, Ordering::Relaxed))).filter_map(back).collect::<Vec<_>>();
+    let abreast = (std::thread::available_parallelism().unwrap().get() / CORES_OF_A_RUN).max(1);
     let back: Vec<String> = std::thread::scope(|scope| {
-        let players: Vec<_> = (0..ABREAST).map(|_| scope.spawn(play)).collect();
+        let players: Vec<_> = (0..abreast).map(|_| scope.spawn(play)).collect();
         players.into_iter().flat_map(|player| player.join().unwrap_or_else(|_| vec!["a run panicked".to_owned()])).collect()
     });
     assert!(back.is_empty(), "{}", back.join("\n"));
