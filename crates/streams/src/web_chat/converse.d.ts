@@ -173,6 +173,8 @@ interface Chat extends Model {
 interface Room extends Chat {
   createInfoMessageFromPresence(code: string, presence: { from: string; nick: string; is_self: boolean }): void;
   createMessage(attributes: object): Promise<Message>;
+  /** Shows the room if the user has chosen it, or if no other chat is open. */
+  maybeShow(isChosen?: boolean): Room;
   join(nick?: string, password?: string): Promise<void>;
   onPresence(presence: Element): void;
   onErrorPresence(presence: Element): void;

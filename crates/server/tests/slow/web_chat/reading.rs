@@ -95,6 +95,21 @@ fn badges_have_the_counts_of_the_server(screen: Screen) {
     tab.page.until(&format!("!one('{ROOM_BADGE}')"));
 }
 
+#[test]
+fn a_new_room_does_not_cover_the_lists_of_a_phone() {
+    let team = Team::start();
+    let mut colleague = team.colleague();
+    let mut tab = team.tab_on(Screen::Phone);
+    tab.show_lists();
+
+    team.run("group create Annex --room annex");
+    team.run("group add Annex user user2");
+    tab.page.sees_in(".open-room[data-room-jid^=annex]", "Annex");
+    colleague.enter("annex", "user2");
+    colleague.say("annex", "welcome");
+    tab.page.sees_in("[data-room-jid^=annex] .badge", "1");
+}
+
 fn a_page_that_returns_shows_present_presences(screen: Screen) {
     let team = Team::start();
     team.0.dev.user(&["name", "user", "Ada Lee"]);

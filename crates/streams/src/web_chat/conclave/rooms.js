@@ -15,6 +15,7 @@ export const PATCHES = [
   joinBookmarkedRooms,
   keepEventHandlers,
   openLinkedRoom,
+  stayInTheLists,
   keepLettersOfNewRooms,
   keepNewRooms,
   noticeDestruction,
@@ -85,6 +86,28 @@ function openLinkedRoom({ api }) {
     await api.waitUntil("bookmarksInitialized");
     await api.rooms.open(room, {}, true);
   });
+}
+
+/**
+ * On a phone, the lists replace the open chat. Converse would cover them with the next room that it joins, and mark that as read.
+ * @param {Client} client
+ */
+function stayInTheLists({ exports }) {
+  let hasAskedForLists = false;
+
+  /** @param {Event} click */
+  function onClick({ target }) {
+    hasAskedForLists ||= target instanceof Element && target.closest("converse-controlbox-navback") !== null;
+  }
+  document.addEventListener("click", onClick, { capture: true });
+
+  const { prototype } = exports.MUC;
+  const { maybeShow } = prototype;
+
+  prototype.maybeShow = function (isChosen) {
+    const isIntrusion = hasAskedForLists && !isChosen && this.get("hidden");
+    return isIntrusion ? this : maybeShow.call(this, isChosen);
+  };
 }
 
 /**
