@@ -103,6 +103,7 @@ fn a_logout_leaves_only_the_messages_that_no_archive_gives_back() {
     tab.page.until("!/plain (in|to|answer)/.test(JSON.stringify(storedRecords()))");
 
     tab.submit_login("user", "password");
+    tab.page.until("hasCaughtUp()");
     tab.open_direct_chat();
     ["plain to a colleague", "plain answer"].into_iter().for_each(|text| tab.read(text));
     tab.click(".open-room[data-room-jid^=hall]");
