@@ -16,7 +16,7 @@ use crate::PROGRAM;
 /// How long faults come and go in each run.
 const SAFETY: Duration = Duration::from_secs(8);
 
-/// Three unoptimised nodes and their clients keep so many cores busy. With fewer, a run misses the deadlines of its last checks.
+/// Three debug-build nodes and their clients use 1.7 CPU cores. With less CPU, the liveness phase exceeds its 60 s.
 const CORES_OF_A_RUN: usize = 2;
 
 /// Short plans. Two have full disks, a tight limit, damage in all copies, replacements and removals. The third has typos.
