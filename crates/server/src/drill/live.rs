@@ -65,6 +65,14 @@ impl LiveDrill<'_> {
         if status.health != ClusterHealth::Healthy {
             return Err(format!("a drill needs a healthy cluster, but {}", status.reasons.join("; ")).into());
         }
+        if status.survives.nodes == 0 {
+            return Err(format!(
+                "a drill needs a cluster that can lose a node, but this one survives {}",
+                status.survives.summary
+            )
+            .into());
+        }
+
         let outages = self.outages(&status)?;
         site.check_no_drill_runs().await?;
 
@@ -79,9 +87,6 @@ impl LiveDrill<'_> {
     /// The local node comes last, so that the others have been tried if its outage also ends the drill's process.
     fn outages(&self, status: &ClusterStatus) -> Result<Vec<Outage>, Box<dyn Error>> {
         let Some(commands) = &self.commands else { return Ok(Vec::new()) };
-        if status.survives.nodes == 0 {
-            return Err(format!("this cluster survives {}; run the drill without --kill", status.survives.summary).into());
-        }
         if let Some(unknown) = self.nodes.iter().find(|node| members(status).all(|line| line.node != **node)) {
             return Err(format!("there is no node {unknown}").into());
         }

@@ -72,12 +72,19 @@ fn the_node_starts_again_after_a_signal_and_a_degraded_cluster_is_refused() {
 }
 
 #[test]
-fn one_node_only_talks_and_the_next_drill_erases_what_a_killed_one_has_left() {
+fn a_cluster_that_survives_no_failure_is_refused() {
     let dev = cluster("1");
-    let drill = || dev.live_drill(&dev.doors());
 
-    let refusal = drill().args(["--kill", "true", "--start", "true", "--yes"]).execute().failure();
-    assert!(refusal.contains("survives no failure"), "{refusal}");
+    for flags in [&[][..], &["--kill", "true", "--start", "true", "--yes"]] {
+        let refusal = dev.live_drill(&dev.doors()).args(flags).execute().failure();
+        assert!(refusal.contains("survives no failure"), "{refusal}");
+    }
+}
+
+#[test]
+fn the_next_drill_erases_what_a_killed_one_has_left() {
+    let dev = cluster("3");
+    let drill = || dev.live_drill(&dev.doors());
 
     let mut untrusting = CONCLAVE.at(&dev.node_dir(1), &["drill", "--live", "--at", &dev.doors()[0]]);
     let (has_passed, printed) = untrusting.execute().outcome();
@@ -91,6 +98,6 @@ fn one_node_only_talks_and_the_next_drill_erases_what_a_killed_one_has_left() {
 
     let next = || Some(drill().args(["--for", "1"]).execute()).filter(|next| !next.stderr.contains("another drill"));
     let printed = within(STEP_LIMIT, "the end of the other drill's connections", next).success();
-    assert!(printed.starts_with("erased 2 accounts and 4 rooms of an earlier drill\n"), "{printed}");
+    assert!(printed.starts_with("erased 6 accounts and 4 rooms of an earlier drill\n"), "{printed}");
     assert_nothing_is_left(&dev);
 }
