@@ -1,5 +1,6 @@
 //! What processes cost, from `/proc`.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -63,6 +64,22 @@ impl Processes {
 
     pub fn threads(&self) -> Result<u64> {
         self.sum("status", "Threads:")
+    }
+
+    /// How often each thread has gone to sleep so far, by its id. That is its number of voluntary context switches.
+    pub fn wake_ups(&self) -> Result<BTreeMap<u32, f64>> {
+        let mut counts = BTreeMap::new();
+        for pid in &self.0 {
+            for entry in std::fs::read_dir(format!("/proc/{pid}/task"))? {
+                let thread: u32 = entry?.file_name().to_string_lossy().parse()?;
+
+                // The thread may have ended since the listing.
+                if let Ok(count) = Processes(vec![thread]).sum("status", "voluntary_ctxt_switches:") {
+                    counts.insert(thread, count as f64);
+                }
+            }
+        }
+        Ok(counts)
     }
 
     pub fn open_files(&self) -> Result<usize> {

@@ -7,6 +7,7 @@ use tokio::process::Command;
 use crate::Result;
 use crate::client::between;
 use crate::cluster::MeasuredNode;
+use crate::processes::Processes;
 
 /// Each metric with its label in the table.
 pub const METRICS: [(&str, &str); 6] = [
@@ -24,6 +25,8 @@ pub struct Counters {
     metrics: BTreeMap<&'static str, f64>,
     /// The TCP segments with data that each socket between two nodes has sent, by its two addresses.
     packets: BTreeMap<String, f64>,
+    /// By the id of each thread.
+    wake_ups: BTreeMap<u32, f64>,
 }
 
 impl Counters {
@@ -39,12 +42,14 @@ impl Counters {
         }
 
         let packets = if nodes.len() > 1 { read_packets(nodes).await? } else { BTreeMap::new() };
-        Ok(Counters { metrics, packets })
+        let wake_ups = Processes(nodes.iter().map(|node| node.pid.unsigned_abs()).collect()).wake_ups()?;
+        Ok(Counters { metrics, packets, wake_ups })
     }
 
     pub fn since(mut self, earlier: &Counters) -> Counters {
         subtract(&mut self.metrics, &earlier.metrics);
         subtract(&mut self.packets, &earlier.packets);
+        subtract(&mut self.wake_ups, &earlier.wake_ups);
         self
     }
 
@@ -56,6 +61,11 @@ impl Counters {
     /// NaN if the server has only one node.
     pub fn peer_packets(&self) -> f64 {
         if self.packets.is_empty() { f64::NAN } else { self.packets.values().sum() }
+    }
+
+    /// NaN if the server is not Conclave.
+    pub fn wake_ups(&self) -> f64 {
+        if self.wake_ups.is_empty() { f64::NAN } else { self.wake_ups.values().sum() }
     }
 }
 

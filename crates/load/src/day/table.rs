@@ -47,6 +47,7 @@ pub fn print(candidates: &[Candidate], rounds: &[Vec<Turn>]) {
     }
     let packets = row(&|turn| turn.cost.counters.peer_packets() / turn.window.messages());
     print_figures("    peer packets, heartbeats included", &packets);
+    print_figures("    wake-ups of threads", &row(&|turn| turn.cost.counters.wake_ups() / turn.window.messages()));
 
     for (event, label) in Event::LABELS {
         print_figures(label, &row(&|turn| turn.window.total(event)));
