@@ -54,7 +54,7 @@ fn warning(rooms: usize) -> String {
 
 /// The rooms that would admit any stranger while the setting is off. `None` if a shard does not answer.
 async fn count(node: &Node) -> Option<usize> {
-    let mut which = WhichRooms { after: String::new(), max: PAGE_ROOMS };
+    let mut which = WhichRooms::new(String::new(), PAGE_ROOMS);
     let mut open = 0;
     loop {
         let (mut rooms, has_more) = node.hub.rooms(&which).await.ok()?;

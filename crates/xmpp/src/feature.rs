@@ -338,6 +338,8 @@ features! {
     LastingWishes = 22,
     /// The older part of an archive, and the retraction of imported messages.
     OlderParts = 22,
+    /// A purge lists only the rooms that may have messages of its period.
+    RecentRooms = 22,
 }
 
 impl Feature {

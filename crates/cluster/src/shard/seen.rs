@@ -43,7 +43,8 @@ impl Shard {
     /// Like [`Shard::room_lines_at`] for one page, sorted by JID.
     pub fn room_line_page(&self, which: &WhichRooms, now: Timestamp) -> Vec<RoomLine> {
         let rooms = self.rooms.range::<str, _>((Bound::Excluded(which.after.as_str()), Bound::Unbounded));
-        rooms.take(which.max as usize).map(|(_, room)| room_line(room, now.max(self.time))).collect()
+        let wanted = rooms.filter(|(_, room)| which.messages_since.is_none_or(|since| room.may_have_messages_since(since)));
+        wanted.take(which.max as usize).map(|(_, room)| room_line(room, now.max(self.time))).collect()
     }
 
     /// The rooms that match `search`, sorted by JID. `now` is the current time.

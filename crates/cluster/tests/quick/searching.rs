@@ -130,7 +130,7 @@ fn rooms_come_in_pages_without_gaps_also_from_an_older_home() {
     });
 
     for (after, expected, has_more) in [("", "a@c b@c c@c", true), ("c@c", "d@c e@c f@c g@c", true), ("g@c", "h@c", false)] {
-        let which = WhichRooms { after: after.to_owned(), max: 3 };
+        let which = WhichRooms::new(after.to_owned(), 3);
         let (page, more) = which.merge(vec![newer.room_line_page(&which, Timestamp(0)), older.room_lines_at(None, Timestamp(0))]);
 
         let jids: Vec<_> = page.into_iter().map(|room| room.jid).collect();

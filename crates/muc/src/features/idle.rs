@@ -31,6 +31,16 @@ impl Room {
         existing.used.filter(|used| *used <= latest)
     }
 
+    /// False only if neither the archive nor the history has a message dated `since` or later.
+    ///
+    /// Each entry that adds a message is a use, and no message is dated after its entry, not even an imported one.
+    pub fn may_have_messages_since(&self, since: Timestamp) -> bool {
+        let Some(existing) = self.existing.as_deref() else { return false };
+
+        let is_recent = existing.used.is_none_or(|used| since < used.plus(EXACT_TO_MS));
+        is_recent && (existing.archive.is_some() || !existing.history.is_empty())
+    }
+
     /// Whether the time of last use is unknown, as in rooms from before feature level 3. The time of the last message cannot
     /// stand in for it: a room might keep no history, or have occupants who never write.
     pub fn lacks_time_of_use(&self) -> bool {

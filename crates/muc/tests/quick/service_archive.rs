@@ -4,7 +4,7 @@ use conclave_muc::archive::{MessageSearch, SearchPage};
 use conclave_muc::message_view::MessageView;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_xmpp::content::ContentKind;
-use conclave_xmpp::{BareJid, Element, stanza_text};
+use conclave_xmpp::{BareJid, Element, Timestamp, stanza_text};
 
 use crate::large_archive::with_messages;
 use crate::retracting::{moderate, retract};
@@ -52,6 +52,24 @@ fn retraction(id: &str) -> ServiceRequest {
 
 fn retracted(stage: &Stage) -> Vec<usize> {
     (0..stage.kept.len()).filter(|place| MessageView::archived(&stage.kept[*place]).retracted).collect()
+}
+
+#[test]
+fn a_room_knows_within_an_hour_whether_it_may_have_messages_of_a_period() {
+    const HOUR_MS: u64 = 3_600_000;
+
+    let mut stage = Stage::opened();
+    stage.play(&join("ann", "Ann"));
+    assert!(!stage.room.may_have_messages_since(Timestamp(0)));
+
+    for pause_ms in [0, HOUR_MS - 1, 1, 1, 5 * HOUR_MS, HOUR_MS / 2] {
+        stage.now = stage.now.plus(pause_ms);
+        stage.play("ann: <message to='r@c' type='groupchat'><body>hi</body></message>");
+
+        let time = stage.kept.last().unwrap().message.time;
+        assert!(stage.room.may_have_messages_since(time), "{pause_ms}");
+        assert!(!stage.room.may_have_messages_since(time.plus(HOUR_MS)), "{pause_ms}");
+    }
 }
 
 #[test]

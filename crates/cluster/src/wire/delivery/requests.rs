@@ -2,7 +2,7 @@
 
 use conclave_accounts::features::remote_rooms::Gap;
 use conclave_accounts::{BindOptions, RemoteStanza, SessionRequest};
-use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza};
+use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza, Timestamp};
 
 use super::{
     Decoded, accounts, card, decode_shard, full_jid, listings, message_imports, proto, read_session, session, stanza, teams,
@@ -106,7 +106,8 @@ pub(super) fn encode_request(request: &Request) -> proto::Request {
 
 fn which_rooms(kind: &RequestKind) -> Option<proto::WhichRooms> {
     let RequestKind::DescribeRoomPage(which) = kind else { return None };
-    Some(proto::WhichRooms { after: which.after.clone(), max: which.max })
+    let messages_since_ms = which.messages_since.map(|since| since.0);
+    Some(proto::WhichRooms { after: which.after.clone(), max: which.max, messages_since_ms })
 }
 
 /// Decodes a request. An undecodable one becomes [`RequestKind::Unreadable`], which the home answers. Returning `Err` instead
@@ -115,8 +116,8 @@ pub(super) fn decode_request(request: proto::Request) -> Decoded<Request> {
     let session = read_session(request.session)?;
     let kind = request.ask.and_then(|kind| decode_kind(kind, &session).ok()).unwrap_or(RequestKind::Unreadable);
     let kind = match (kind, request.which_rooms) {
-        (RequestKind::DescribeRooms(None), Some(proto::WhichRooms { after, max })) => {
-            RequestKind::DescribeRoomPage(WhichRooms { after, max })
+        (RequestKind::DescribeRooms(None), Some(proto::WhichRooms { after, max, messages_since_ms })) => {
+            RequestKind::DescribeRoomPage(WhichRooms { after, max, messages_since: messages_since_ms.map(Timestamp) })
         }
         (kind, _) => kind,
     };

@@ -182,7 +182,7 @@ impl Query for GetImportTerms {
                 "the cluster's feature level is too low for this; upgrade all nodes to this version, then run `conclave cluster upgrade`",
             ));
         }
-        let (rooms, _) = in_time(node.list(WhichRooms { after: String::new(), max: u32::MAX })).await?;
+        let (rooms, _) = in_time(node.list(WhichRooms::new(String::new(), u32::MAX))).await?;
         let limits = ServiceTerms::read(meta.service(), &node.settings.of_the_service()).0.limits;
         let left_here = limits.archive_bytes_max.saturating_sub(node.archives.disk_bytes());
         let replicas = meta.topology().shard_replicas();

@@ -59,7 +59,7 @@ impl Query for RoomList {
         let rooms = context.rooms();
 
         // One shard alone must be able to fill the largest page of the HTTP API. That keeps no more, so it tries less first.
-        let whole = WhichRooms { after: cursor.to_owned(), max: LIST_MAX as u32 + 1 };
+        let whole = WhichRooms::new(cursor.to_owned(), LIST_MAX as u32 + 1);
         let first = if context.call.is_some() {
             WhichRooms::share_of(cursor.to_owned(), LIST_MAX, rooms.shards())
         } else {

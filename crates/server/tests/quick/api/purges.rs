@@ -30,6 +30,7 @@ fn a_purge_takes_only_the_messages_of_its_sender_and_period_in_bounded_steps() {
     for room in 10..33 {
         let body = json!({"name": format!("r{room}")}).to_string();
         assert_eq!(api.ask("POST /v1/rooms", &[&token, JSON], body.as_bytes()).status, 201);
+        run(&format!("room say r{room} welcome")).success();
     }
 
     let mut spammer = uploader(&api.node);
@@ -69,6 +70,23 @@ fn a_purge_takes_only_the_messages_of_its_sender_and_period_in_bounded_steps() {
 
     let lost = api.ask(&format!("GET {MESSAGES}&cursor=r30@conference.localhost/expired"), &[&token], b"").json();
     assert_eq!(lost["failures"][0]["room"], "r30@conference.localhost", "{lost}");
+}
+
+#[test]
+fn a_purge_spends_no_step_on_rooms_without_messages_of_its_period() {
+    let api = Api::start();
+    let token = api.token("cleaner", "rooms,archive");
+    for room in 10..33 {
+        let body = json!({"name": format!("r{room}")}).to_string();
+        assert_eq!(api.ask("POST /v1/rooms", &[&token, JSON], body.as_bytes()).status, 201);
+    }
+
+    let mut spammer = uploader(&api.node);
+    spammer.enter("r32", "Spammer");
+    spammer.say("r32", "spam");
+
+    let page = api.ask(&format!("GET {MESSAGES}"), &[&token], b"").json();
+    assert_eq!((&page["messages"][0]["message"]["body"], &page["next"]), (&json!("spam"), &Value::Null), "{page}");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The rooms that a purge visits: the existing ones by their addresses, and then those in the trash by their shards and ids.
 //!
-//! A room that ends during the purge is therefore found in the trash.
+//! A room that ends during the purge is therefore found in the trash. The homes leave out the existing rooms that can have no
+//! message of the purge's period.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -9,7 +10,7 @@ use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_cluster::delivery::trash::TrashRequest;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::Node;
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::{BareJid, Feature, Timestamp};
 
 use crate::admin::AdminError;
 use crate::admin::operations::in_time;
@@ -32,6 +33,13 @@ pub(super) struct Place {
 struct TrashId {
     shard: u16,
     id: u64,
+}
+
+/// Which rooms a purge concerns.
+pub(super) struct Scope {
+    pub only: Option<BareJid>,
+    /// The start of the period; `None` visits idle rooms too.
+    pub since: Option<Timestamp>,
 }
 
 pub(super) struct Places<'a> {
@@ -79,7 +87,8 @@ impl TrashId {
 
 impl<'a> Places<'a> {
     /// The places after `last`, which is empty at the first step. If it `is_unfinished`, it comes again.
-    pub async fn after(last: &str, is_unfinished: bool, only: Option<BareJid>, node: &'a Node) -> Result<Places<'a>, AdminError> {
+    pub async fn after(last: &str, is_unfinished: bool, scope: Scope, node: &'a Node) -> Result<Places<'a>, AdminError> {
+        let Scope { only, since } = scope;
         let mut places = Places { node, only, queue: VecDeque::new(), rest: Rest::Trash(TrashId::default()) };
         if let Some(TrashId { shard, id }) = TrashId::parse(last) {
             places.rest = Rest::Trash(TrashId { shard, id: id - u64::from(is_unfinished) });
@@ -95,7 +104,7 @@ impl<'a> Places<'a> {
         match places.only.clone() {
             Some(room) if last.is_empty() => places.begin_at(room).await?,
             Some(_) => {}
-            None => places.list_existing(last).await?,
+            None => places.list_existing(last, since).await?,
         }
         Ok(places)
     }
@@ -124,9 +133,11 @@ impl<'a> Places<'a> {
         self.current().await?.map(drop).ok_or_else(|| NotDone::NoRoom.refusal(&room))
     }
 
-    async fn list_existing(&mut self, after: &str) -> Result<(), AdminError> {
-        let (rows, has_more) =
-            in_time(self.node.list(WhichRooms::share_of(after.to_owned(), LISTED_MAX, self.node.shards()))).await?;
+    async fn list_existing(&mut self, after: &str, since: Option<Timestamp>) -> Result<(), AdminError> {
+        let messages_since = since.filter(|_| self.node.cluster.meta().borrow().has(Feature::RecentRooms));
+        let which = WhichRooms { messages_since, ..WhichRooms::share_of(after.to_owned(), LISTED_MAX, self.node.shards()) };
+
+        let (rows, has_more) = in_time(self.node.list(which)).await?;
         self.queue.extend(rows.iter().map(|row| Place { room: BareJid::from_stored(&row.room), trashed: None }));
 
         if has_more {

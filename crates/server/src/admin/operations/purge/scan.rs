@@ -7,10 +7,10 @@ use std::time::Duration;
 use conclave_muc::archive::MessageSearch;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::Node;
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::{BareJid, Feature, Stamp, Timestamp};
 use tokio::time::Instant;
 
-use super::places::{Place, Places, exists};
+use super::places::{Place, Places, Scope, exists};
 use super::{PurgeFailure, SenderMessages, StepEnd};
 use crate::admin::message_json::MessageJson;
 use crate::admin::operations::archive::{MessagePage, search_room};
@@ -44,10 +44,11 @@ impl<'a> Scan<'a> {
         node.cluster.meta().borrow().check_level(Feature::MessageCalls)?;
         let sender = parse_sender(&asked.account, node)?;
         let only = asked.room.map(|room| node.domains().room(&room)).transpose()?;
+        let scope = Scope { only, since: start_of(&asked.since, asked.until.as_deref()) };
 
         let cursor = asked.cursor.unwrap_or_default();
         let (last, after) = cursor.split_once('/').map_or((cursor.as_str(), None), |(place, id)| (place, Some(id.to_owned())));
-        let mut places = Places::after(last, after.is_some(), only, node).await?;
+        let mut places = Places::after(last, after.is_some(), scope, node).await?;
 
         // The unfinished room may have left the trash.
         let is_same_place = places.current().await?.is_some_and(|place| place.to_string() == last);
@@ -152,6 +153,12 @@ impl<'a> Scan<'a> {
         }
         Ok(())
     }
+}
+
+/// `None` for a malformed period. The scan then visits idle rooms too, so that their refusals name the fault.
+fn start_of(since: &str, until: Option<&str>) -> Option<Timestamp> {
+    let is_end_valid = until.is_none_or(|until| Stamp::parse_end(until).is_some());
+    Stamp::parse_start(since).filter(|_| is_end_valid).map(|start| start.time)
 }
 
 /// An account, or another server as `@example.net`. The address of a room is refused, because as a filter it would match everybody.
