@@ -36,6 +36,7 @@ mod planted;
 pub mod planted;
 pub mod replica;
 pub mod room_quota;
+pub mod room_search;
 pub mod routing;
 pub mod scores;
 pub mod shard;

@@ -25,6 +25,8 @@ use conclave_xmpp::{
     BareJid, Condition, Element, Encoded, Feature, FullJid, Iq, Jid, Presence, PresenceKind, Stanza, StanzaError, Timestamp,
 };
 
+use crate::room_search::RoomSearch;
+
 pub use domain::caps;
 pub use push_services::ExcludedPushService;
 pub use remote::{RemoteDestination, route_component, route_remote};
@@ -72,6 +74,8 @@ pub enum Destination {
     ExternalServices(Iq),
     /// Answer the IQ with the list of the sender's conversations.
     Conversations(Box<ListRequest>, Iq),
+    /// Answer the IQ with the hits of a search in many rooms.
+    RoomSearch(Box<RoomSearch>, Iq),
     /// Broadcast the sender's presence to the sessions of its account.
     Broadcast {
         /// The presence to broadcast. It has no `to`.
@@ -109,7 +113,7 @@ fn route_within(sender: &FullJid, mut stanza: Stanza, context: &RoutingContext) 
         return Destination::Reply(stanza.error_reply(&error));
     }
 
-    if let Some(destination) = accounts::conversations(sender, &stanza, context) {
+    if let Some(destination) = accounts::many_rooms(sender, &stanza, context) {
         return destination;
     }
     if let Some(reply) = guests::intercept(sender, &stanza, context) {

@@ -63,6 +63,7 @@ pub(crate) async fn deliver(requests: &mut Requests, stanza: Stanza, rooms_max: 
             requests.reply(Box::pin(calls::answer(requests.hub(), &handle.session.jid, iq)).await)
         }
         Destination::Conversations(request, iq) => Box::pin(requests.list_conversations(request, iq)).await,
+        Destination::RoomSearch(search, iq) => Box::pin(requests.search_rooms(search, iq)).await,
         Destination::Broadcast { presence, priority, leave_rooms } => {
             Box::pin(requests.broadcast(presence, priority)).await;
             if let Some(payloads) = leave_rooms {

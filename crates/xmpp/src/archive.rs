@@ -22,7 +22,7 @@ pub use account_message::AccountMessage;
 pub use folding::searchable;
 pub use joined::{Joined, Placed};
 use page::Found;
-pub use request::{ArchiveRequest, InvalidQuery, PagePosition, SEARCH_FIELDS, Selection, form, search_offer};
+pub use request::{ArchiveRequest, InvalidQuery, PagePosition, SEARCH_FIELD, SEARCH_FIELDS, Selection, form, search_offer};
 pub use scanned::ScannedMessage;
 pub use search::{Words, contains_phrase};
 pub use sieve::Sieve;

@@ -338,8 +338,10 @@ features! {
     LastingWishes = 22,
     /// The older part of an archive, and the retraction of imported messages.
     OlderParts = 22,
-    /// A purge lists only the rooms that may have messages of its period.
+    /// A purge that skips idle rooms.
     RecentRooms = 22,
+    /// A search in many rooms.
+    RoomSearches = 22,
 }
 
 impl Feature {

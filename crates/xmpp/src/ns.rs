@@ -221,6 +221,8 @@ namespaces! {
     MODERATION = "urn:conclave:moderation:1";
     /// Conclave's own extension: unread counts, and the list of conversations.
     UNREAD = "urn:conclave:unread:1";
+    /// Conclave's own extension: a search in many rooms.
+    ROOM_SEARCH = "urn:conclave:search:1";
     /// RFC 7395: `<open/>` and `<close/>` of a stream over WebSocket.
     FRAMING = "urn:ietf:params:xml:ns:xmpp-framing";
     /// XEP-0352 client state indication.

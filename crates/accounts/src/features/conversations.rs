@@ -22,7 +22,7 @@ pub(super) const PAGE_BYTES_MAX: usize = 224 * 1024;
 /// The name of the payload by which a node asks for the rooms of a page. No client can send it.
 pub(super) const POSITIONS: &str = "positions";
 
-/// Rooms, each with the id of the last message that the user has read.
+/// Rooms, each with the id of a message. In a list, that is the last one that the user has read.
 pub type Positions = BTreeMap<BareJid, Option<String>>;
 
 /// A request for one page of the list.
@@ -43,9 +43,9 @@ pub struct RoomPage {
     has_more: bool,
 }
 
-/// Why a room has no count.
+/// Why a room has no count, or cannot be searched.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum NoCount {
+pub enum RoomError {
     /// The room would refuse an archive query.
     Forbidden,
     /// There is no such room.
@@ -61,23 +61,12 @@ pub enum NoCount {
 impl ListRequest {
     /// Checks the limits. The error is for people.
     pub fn new(rooms: Positions, after: Option<String>, is_direct: bool) -> Result<ListRequest, String> {
-        if rooms.len() > ROOMS_MAX {
-            return Err(format!("a request may name at most {ROOMS_MAX} rooms, but this one names {}", rooms.len()));
-        }
+        check_rooms(&rooms)?;
         if is_direct && !rooms.is_empty() {
             return Err("a request for direct chats cannot name rooms".to_owned());
         }
         if after.as_ref().is_some_and(|cursor| cursor.len() > CURSOR_BYTES_MAX) {
             return Err("the cursor must be the `next` of the previous page".to_owned());
-        }
-
-        for (room, id) in &rooms {
-            if room.local().is_none() {
-                return Err(format!("{room} is not the address of a room"));
-            }
-            if id.as_deref().is_some_and(|id| !is_id(id)) {
-                return Err(format!("the id for {room} must have 1 to {ID_BYTES_MAX} bytes"));
-            }
         }
         Ok(ListRequest { rooms, after, is_direct })
     }
@@ -90,7 +79,9 @@ impl ListRequest {
             Some("false" | "0") | None => false,
             Some(_) => return Err(bad_request("direct must be true or false")),
         };
-        ListRequest::new(parse_rooms(payload)?, payload.attribute("after").map(str::to_owned), is_direct).map_err(bad_request)
+
+        let rooms = parse_rooms(payload, "after")?;
+        ListRequest::new(rooms, payload.attribute("after").map(str::to_owned), is_direct).map_err(bad_request)
     }
 
     /// Whether this asks for direct chats. The account's home then answers with the finished list.
@@ -113,17 +104,17 @@ impl ListRequest {
 impl RoomPage {
     /// Parses the answer of the account's home.
     pub fn parse(payload: &Element) -> Result<RoomPage, StanzaError> {
-        Ok(RoomPage { rooms: parse_rooms(payload)?, has_more: payload.attribute("more").is_some() })
+        Ok(RoomPage { rooms: parse_rooms(payload, "after")?, has_more: payload.attribute("more").is_some() })
     }
 
     /// Builds `<conversations/>` from each room's `<unread/>`. A room that is not in `answers` is unavailable.
-    pub fn finish(&self, mut answers: BTreeMap<&BareJid, Result<Element, NoCount>>) -> Element {
+    pub fn finish(&self, mut answers: BTreeMap<&BareJid, Result<Element, RoomError>>) -> Element {
         let mut list = list();
         let mut bytes = 0;
         let mut last = None;
 
         for room in self.rooms.keys() {
-            let row = row(room, answers.remove(room).unwrap_or(Err(NoCount::Unavailable)));
+            let row = row(room, answers.remove(room).unwrap_or(Err(RoomError::Unavailable)));
             bytes += Fragment::standalone(&row).as_str().len();
             if bytes > PAGE_BYTES_MAX && last.is_some() {
                 return list.with_some("next", last);
@@ -136,32 +127,33 @@ impl RoomPage {
     }
 }
 
-impl NoCount {
+impl RoomError {
     /// The reason for a room's refusal.
-    pub fn of(error: &StanzaError) -> NoCount {
+    pub fn of(error: &StanzaError) -> RoomError {
         match error.condition {
-            _ if error.kind == ErrorKind::Wait => NoCount::Unavailable,
-            Condition::Forbidden | Condition::NotAllowed => NoCount::Forbidden,
-            Condition::ItemNotFound | Condition::Gone => NoCount::Gone,
-            Condition::ServiceUnavailable => NoCount::NoArchive,
-            _ => NoCount::Unavailable,
+            _ if error.kind == ErrorKind::Wait => RoomError::Unavailable,
+            Condition::Forbidden | Condition::NotAllowed => RoomError::Forbidden,
+            Condition::ItemNotFound | Condition::Gone => RoomError::Gone,
+            Condition::ServiceUnavailable => RoomError::NoArchive,
+            _ => RoomError::Unavailable,
         }
     }
 
-    fn as_str(self) -> &'static str {
+    /// The value of the attribute `error`.
+    pub fn as_str(self) -> &'static str {
         match self {
-            NoCount::Forbidden => "forbidden",
-            NoCount::Gone => "gone",
-            NoCount::NoArchive => "no-archive",
-            NoCount::Remote => "remote",
-            NoCount::Unavailable => "unavailable",
+            RoomError::Forbidden => "forbidden",
+            RoomError::Gone => "gone",
+            RoomError::NoArchive => "no-archive",
+            RoomError::Remote => "remote",
+            RoomError::Unavailable => "unavailable",
         }
     }
 }
 
 /// Answers [`POSITIONS`] with the named or the bookmarked rooms. An id in the request takes precedence over the marker.
 pub(super) fn positions(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {
-    let mut rooms = parse_rooms(query.payload)?;
+    let mut rooms = parse_rooms(query.payload, "after")?;
     if rooms.is_empty() {
         rooms.extend(bookmarked(&query.data).map(|room| (room, None)));
     }
@@ -185,13 +177,31 @@ fn is_id(id: &str) -> bool {
     (1..=ID_BYTES_MAX).contains(&id.len())
 }
 
-fn parse_rooms(payload: &Element) -> Result<Positions, StanzaError> {
+/// Checks the limits on the rooms of a request. The error is for people.
+pub fn check_rooms(rooms: &Positions) -> Result<(), String> {
+    if rooms.len() > ROOMS_MAX {
+        return Err(format!("a request may name at most {ROOMS_MAX} rooms, but this one names {}", rooms.len()));
+    }
+
+    for (room, id) in rooms {
+        if room.local().is_none() {
+            return Err(format!("{room} is not the address of a room"));
+        }
+        if id.as_deref().is_some_and(|id| !is_id(id)) {
+            return Err(format!("the id for {room} must have 1 to {ID_BYTES_MAX} bytes"));
+        }
+    }
+    Ok(())
+}
+
+/// Parses the `<room/>` children of `payload`. Each may have a message's id in `id_attribute`.
+pub fn parse_rooms(payload: &Element, id_attribute: &str) -> Result<Positions, StanzaError> {
     let mut rooms = Positions::new();
     for (child, number) in payload.children().zip(1..) {
-        let text = child.attribute("jid").filter(|_| child.is("room", ns::UNREAD));
+        let text = child.attribute("jid").filter(|_| child.is("room", payload.namespace()));
         let text = text.ok_or_else(|| bad_request(format!("child {number} must be a <room/> with a jid")))?;
         let room = BareJid::parse_lenient(text).map_err(|cause| bad_request(format!("the jid of room {number}: {cause}")))?;
-        rooms.insert(room, child.attribute("after").map(str::to_owned));
+        rooms.insert(room, child.attribute(id_attribute).map(str::to_owned));
     }
     Ok(rooms)
 }
@@ -201,7 +211,7 @@ fn write_rooms(rooms: &Positions) -> Element {
     Element::new(POSITIONS, ns::UNREAD).with_children(children)
 }
 
-fn row(room: &BareJid, answer: Result<Element, NoCount>) -> Element {
+fn row(room: &BareJid, answer: Result<Element, RoomError>) -> Element {
     let mut row = room_element(room);
     match answer {
         Ok(unread) => {

@@ -46,6 +46,7 @@ pub fn own_info(has_push: bool, feature_level: u32) -> Element {
         .with_children(has_push.then(|| feature(ns::PUSH)))
         .with_children(Feature::Search.exists_at(feature_level).then(search_offer))
         .with_children(Feature::UnreadCounts.exists_at(feature_level).then(|| feature(ns::UNREAD)))
+        .with_children(Feature::RoomSearches.exists_at(feature_level).then(|| feature(ns::ROOM_SEARCH)))
 }
 
 fn get_info(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {

@@ -1,5 +1,6 @@
 //! Answers to requests. The home answers every request once, in a frame, after all effects of the request.
 
+use bytes::Bytes;
 use conclave_accounts::BoundSession;
 use conclave_accounts::fast::TokenSlots;
 use conclave_accounts::features::export::ExportPage;
@@ -71,8 +72,10 @@ pub enum Verdict {
     /// The bound sessions that match the request's filter.
     Sessions(Vec<BoundAt>),
     /// The result or error for an IQ to an account. Used when the IQ needs no log entry.
-    /// A room's count for a list of conversations comes in this way too.
+    /// A room's reply to a list of conversations or a search in many rooms comes in this way too, if it is one stanza.
     AccountReply(Encoded),
+    /// A room's reply to a search in many rooms, as XML: the messages with the hits, and then the IQ.
+    Hits(Bytes),
     /// The vCard of an account, if it has one.
     VCard(Option<Fragment>),
     /// The request is for the vCard of an occupant, and this is the occupant's account. The requester's node must fetch the vCard

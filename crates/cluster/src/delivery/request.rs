@@ -126,6 +126,8 @@ pub enum RequestKind {
     ImportMessages(Box<MessageImport>),
     /// Wipes the direct messages of a sender that no client has taken. Since feature level 22.
     PurgeUndelivered(Undelivered),
+    /// Searches a room's archive as the session, for its node. Since feature level 22.
+    Hits(Box<HitsRequest>),
 }
 
 /// One room of a list of conversations.
@@ -137,6 +139,19 @@ pub struct UnreadRequest {
     pub after: Option<String>,
     /// Whether a backend has named the room, which waives its password and its guarded joins.
     pub is_vouched_for: bool,
+}
+
+/// One room of a search in many rooms.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct HitsRequest {
+    /// The room.
+    pub room: BareJid,
+    /// The words, as the client has written them.
+    pub words: String,
+    /// The id of the message before which the search begins; `None` for the end of the archive.
+    pub before: Option<String>,
+    /// The maximum number of hits.
+    pub max: u32,
 }
 
 /// A node's request to take over a session from another node (XEP-0198).
@@ -213,8 +228,18 @@ impl RequestKind {
             | RequestKind::BackendSettings
             | RequestKind::Teams(_)
             | RequestKind::Unread(_)
+            | RequestKind::Hits(_)
             | RequestKind::Trash(_)
             | RequestKind::EndSessions(_) => None,
+        }
+    }
+
+    /// The room whose archive the session's node reads for a list or a search. That node then gets the reply, in place of the client.
+    pub fn room_read_by_node(&self) -> Option<&BareJid> {
+        match self {
+            RequestKind::Unread(asked) => Some(&asked.room),
+            RequestKind::Hits(asked) => Some(&asked.room),
+            _ => None,
         }
     }
 

@@ -76,6 +76,7 @@ impl Parts {
                 None => self.rooms.ask_room(home, &mut self.accounts, ToRoom { room, stanza, found }, asking, context),
             },
             RequestKind::Unread(asked) => self.rooms.count_unread(home, asked, asking, context),
+            RequestKind::Hits(asked) => self.rooms.find_hits(home, asked, asking, context),
             RequestKind::LeaveRooms(presence) => self.rooms.leave_all(home, presence, asking, context),
             RequestKind::DirectStanza(_, stanza) if context.disk_full && full_disk::is_message(stanza) => {
                 let error = home.refuse_for_disk();

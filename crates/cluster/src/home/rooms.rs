@@ -7,6 +7,7 @@ mod grace;
 mod histories;
 mod join_requests;
 mod letters;
+mod list_reads;
 mod member_wakes;
 mod offline_copies;
 pub(super) mod parked_sessions;
@@ -18,7 +19,6 @@ mod shared_whispers;
 mod trash;
 pub(super) mod trashed_messages;
 pub(super) mod trimming;
-mod unread_counts;
 mod unseating;
 
 use std::collections::{BTreeMap, VecDeque};

@@ -7,6 +7,7 @@ use conclave_accounts::features::{self, caps, discovery, invitation, messages};
 use conclave_xmpp::{Condition, Feature, FullJid, Iq, IqKind, Stanza, StanzaError, ns};
 
 use super::{Destination, RoutingContext, account_at, to_own_account};
+use crate::room_search::RoomSearch;
 
 /// Queries go to the shard of the queried account. Everything else passes the sender's own shard, and so keeps its order.
 pub(super) fn route(sender: &FullJid, stanza: Stanza, context: &RoutingContext) -> Destination {
@@ -62,24 +63,29 @@ fn request_to_account(request: &AccountIq, stanza: Stanza, context: &RoutingCont
     }
 }
 
-/// Routes a request for an account's list of conversations; `None` for any other stanza.
-pub(super) fn conversations(sender: &FullJid, stanza: &Stanza, context: &RoutingContext) -> Option<Destination> {
+/// Routes a request for an account's list of conversations, or for a search in many rooms; `None` for any other stanza.
+pub(super) fn many_rooms(sender: &FullJid, stanza: &Stanza, context: &RoutingContext) -> Option<Destination> {
     let Stanza::Iq(iq) = stanza else { return None };
-    let payload = iq.payload().filter(|payload| iq.is_request() && payload.namespace() == ns::UNREAD)?;
+    let payload = iq.payload().filter(|_| iq.is_request())?;
+    let feature = match payload.namespace() {
+        ns::UNREAD => Feature::UnreadCounts,
+        ns::ROOM_SEARCH => Feature::RoomSearches,
+        _ => return None,
+    };
     let account = account_at(iq.head.to.as_ref(), sender, context)?;
 
     let service = (context.service)();
-    let has_list = context.has_account_features && service.has(Feature::UnreadCounts) && !service.is_guest(sender);
-    let request = match iq.kind {
-        _ if !has_list || account != sender.to_bare() => Err(StanzaError::new(Condition::ServiceUnavailable)),
-        IqKind::Get => ListRequest::parse(payload),
+    let is_offered = context.has_account_features && service.has(feature) && !service.is_guest(sender);
+    let answered = Iq { head: iq.head.clone(), kind: iq.kind, payloads: Vec::new() };
+    let destination = match iq.kind {
+        _ if !is_offered || account != sender.to_bare() => Err(StanzaError::new(Condition::ServiceUnavailable)),
+        IqKind::Get if payload.namespace() == ns::UNREAD => {
+            ListRequest::parse(payload).map(|request| Destination::Conversations(Box::new(request), answered))
+        }
+        IqKind::Get => RoomSearch::parse(payload).map(|search| Destination::RoomSearch(Box::new(search), answered)),
         _ => Err(StanzaError::new(Condition::BadRequest).text("this request must be an IQ get")),
     };
-
-    Some(match request {
-        Ok(request) => Destination::Conversations(Box::new(request), Iq { payloads: Vec::new(), ..iq.clone() }),
-        Err(error) => Destination::Reply(stanza.error_reply(&error)),
-    })
+    Some(destination.unwrap_or_else(|error| Destination::Reply(stanza.error_reply(&error))))
 }
 
 /// Routes a request of XEP-0077, which a client sends to its server or to its own account; `None` for any other IQ.

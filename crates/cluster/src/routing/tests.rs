@@ -173,6 +173,7 @@ fn describe(destination: Destination) -> String {
         }
         Destination::Command(admin, ..) => format!("command {admin}"),
         Destination::Conversations(..) => "conversations".to_owned(),
+        Destination::RoomSearch(..) => "room search".to_owned(),
         Destination::RoomList(..) => "room list".to_owned(),
     }
 }

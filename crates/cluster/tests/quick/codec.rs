@@ -2,7 +2,7 @@
 
 use conclave_cluster::delivery::SharedFrame;
 use conclave_cluster::delivery::answer::{Answer, Verdict};
-use conclave_cluster::delivery::request::{Request, RequestKind, Resume, Search, WhichSessions};
+use conclave_cluster::delivery::request::{HitsRequest, Request, RequestKind, Resume, Search, WhichSessions};
 use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
@@ -125,7 +125,7 @@ fn public_rooms_are_read_as_the_home_told_them() {
     let old = Listing { jid: bare("a@c"), name: "A".into(), details: None };
     let rooms = vec![old.clone(), Listing { details: Some(details), ..old }];
     let page = RoomPage { rooms: rooms.iter().cloned().map(Into::into).collect(), index: 3, count: 8 };
-    for verdict in [Verdict::Listings(rooms), Verdict::RoomPage(page)] {
+    for verdict in [Verdict::Listings(rooms), Verdict::RoomPage(page), Verdict::Hits("<message/><iq/>".into())] {
         let answers = vec![Answer { session: 7, number: 1, verdict }];
         let frame = EncodedFrame { answers, ..EncodedFrame::default() };
         let said = ToEdge::Frame { previous: 0, frame: SharedFrame::new(frame) };
@@ -150,6 +150,7 @@ fn a_request_to_all_shards_survives_its_encoding() {
         RequestKind::DescribeRooms(Some(bare("r@c"))),
         RequestKind::Search(Search::Of(bare("a@h"))),
         RequestKind::Search(Search::IdleFor(30)),
+        RequestKind::Hits(Box::new(HitsRequest { room: bare("r@c"), words: "tea".into(), before: Some("7".into()), max: 20 })),
         RequestKind::Search(Search::CreatedBy(bare("a@h"))),
         RequestKind::Sessions(WhichSessions { of: None, after: None, max: 1 }),
         RequestKind::Sessions(WhichSessions { of: of("a@h"), after: FullJid::parse("a@h/1").ok(), max: 200 }),

@@ -1,5 +1,6 @@
-//! The service's search in a room's archive. It is a query of XEP-0313 with one more filter, for text.
+//! The server's own search in a room's archive. It is a query of XEP-0313, with further filters for the service.
 
+use conclave_xmpp::archive::SEARCH_FIELD;
 use conclave_xmpp::content::ContentKind;
 use conclave_xmpp::{BareJid, DataForm, Element, Field, FieldKind, FormKind, Fragment, Jid, Nick, Timestamp, ns};
 
@@ -21,6 +22,8 @@ pub struct MessageSearch {
     pub end: Option<String>,
     /// Only messages of this account.
     pub sender: Option<BareJid>,
+    /// Only messages with all these words (XEP-0431).
+    pub words: Option<String>,
     /// Only messages with this text in a body, a subject or a JSON container, ignoring case.
     pub contains: Option<String>,
     /// Only messages of this kind. A home below feature level 20 may ignore it.
@@ -44,6 +47,15 @@ pub struct SearchPage {
 
 impl MessageSearch {
     pub(crate) fn to_element(&self) -> Element {
+        Element::new("search", NS)
+            .with_some("contains", self.contains.as_deref())
+            .with_some("content-kind", self.content_kind.map(ContentKind::as_str))
+            .with_some("with-hidden", self.with_hidden.then_some("true"))
+            .with_child(self.to_query())
+    }
+
+    /// The `<query/>`, with the filters that a client can use too.
+    pub fn to_query(&self) -> Element {
         let filters = [
             ("ids", self.id.as_deref()),
             ("after-id", self.after.as_deref()),
@@ -51,6 +63,7 @@ impl MessageSearch {
             ("start", self.start.as_deref()),
             ("end", self.end.as_deref()),
             ("with", self.sender.as_ref().map(|sender| sender.as_str())),
+            (SEARCH_FIELD, self.words.as_deref()),
         ];
         let fields =
             filters.into_iter().filter_map(|(var, value)| Some(Field::multi(FieldKind::TextSingle, var, [value?.to_owned()])));
@@ -60,12 +73,7 @@ impl MessageSearch {
             .with_child(Element::new("max", ns::RSM).with_text(&self.max.to_string()))
             .with_children(self.backward.then(|| Element::new("before", ns::RSM)));
 
-        let query = Element::new("query", ns::MAM).with_child(form.to_element()).with_child(set);
-        Element::new("search", NS)
-            .with_some("contains", self.contains.as_deref())
-            .with_some("content-kind", self.content_kind.map(ContentKind::as_str))
-            .with_some("with-hidden", self.with_hidden.then_some("true"))
-            .with_child(query)
+        Element::new("query", ns::MAM).with_child(form.to_element()).with_child(set)
     }
 
     /// Reads the payloads of all stanzas of the answer. `None` if they are not a whole page.

@@ -50,6 +50,7 @@ mod proxy_protocol;
 mod refused_certificate;
 mod refused_streams;
 mod resuming;
+mod room_search;
 mod scenarios;
 mod serve;
 mod signals;

@@ -42,6 +42,15 @@ interface SearchSource {
   name: string;
   room?: string;
   peer?: string;
+  /** The archive's id of the message before which the search begins. */
+  before?: string;
+}
+
+interface SearchScope {
+  /** The archive that gets its own queries. */
+  archive: SearchSource;
+  /** The rooms that one request searches together. */
+  rooms: SearchSource[];
 }
 
 interface Hit {
@@ -53,6 +62,6 @@ interface Hit {
   time: Date;
   /** The archive's id. */
   id: string;
-  /** The id that the author has given the line's first version. */
-  messageId: string;
+  /** The id that the author has given the line's first version. Only a direct chat needs it. */
+  messageId?: string;
 }

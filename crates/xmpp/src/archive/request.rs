@@ -19,7 +19,8 @@ const QUERY_ID: Limit = Limit::bytes("a queryid", ID_BYTES_MAX);
 
 const MESSAGE_ID: Limit = Limit::bytes("a message id", ID_BYTES_MAX);
 
-const SEARCH_FIELD: &str = "{urn:xmpp:fulltext:0}fulltext";
+/// The form field with the words of a search (XEP-0431).
+pub const SEARCH_FIELD: &str = "{urn:xmpp:fulltext:0}fulltext";
 const FLUUX_SEARCH_FIELD: &str = "fulltext";
 
 /// The names of the form field with the words of a search: that of XEP-0431, ejabberd's older one, and Fluux's.

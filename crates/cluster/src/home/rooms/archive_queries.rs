@@ -6,7 +6,6 @@ use conclave_xmpp::{Attachment, Condition, Encoded, Session, Stanza, StanzaError
 use super::Rooms;
 use super::trashed_messages::trashed_target;
 use crate::delivery::answer::{Answer, Verdict};
-use crate::delivery::request::RequestKind;
 use crate::home::answers::{Asking, direct};
 use crate::home::barrier::Unlogged;
 use crate::home::context::HomeContext;
@@ -57,7 +56,7 @@ impl Rooms {
         let session = request.session.clone();
         let number = request.number;
         home.shared.reading.insert((session.id, number));
-        let is_for_node = matches!(request.kind, RequestKind::Unread(_));
+        let is_for_node = request.kind.room_read_by_node().is_some();
         let reading = Reading { query, session, number, at, is_for_node, trashed: trashed_target(request) };
         home.queue(Unlogged { reading: Some(reading), ..Unlogged::default() });
         home.begin_barrier();
@@ -74,10 +73,10 @@ impl Rooms {
         }
 
         let refused = |error| Stanza::Iq(query.iq.clone()).error_reply(&error).into_iter().collect();
-        let mut stanzas = stanzas.unwrap_or_else(refused);
+        let stanzas = stanzas.unwrap_or_else(refused);
         if is_for_node {
             // The read began after a barrier, and its result has no place among the session's stanzas.
-            let verdict = stanzas.pop().map_or(Verdict::Declined, Verdict::AccountReply);
+            let verdict = verdict_for_node(&stanzas, &query);
             let answers = vec![(Answer { session: session.id, number, verdict }, at)];
             return home.send_now(Unlogged { answers, ..Unlogged::default() });
         }
@@ -93,5 +92,17 @@ impl Rooms {
 
         home.queue(unlogged);
         home.begin_barrier();
+    }
+}
+
+/// Only a search has several stanzas, so a node below feature level 22 never gets [`Verdict::Hits`].
+fn verdict_for_node(stanzas: &[Encoded], query: &Query) -> Verdict {
+    match stanzas {
+        [] => Verdict::Declined,
+        [reply] => Verdict::AccountReply(reply.clone()),
+        page => {
+            let written: Vec<_> = page.iter().map(|stanza| stanza.for_receiver(query.room.domain())).collect();
+            Verdict::Hits(written.concat().into())
+        }
     }
 }

@@ -14,7 +14,7 @@ use conclave_xmpp::{BareJid, Stanza};
 
 use super::AttachedTeams;
 use super::agenda::{Job, Target};
-use crate::delivery::request::{Request, RequestKind, UnreadRequest};
+use crate::delivery::request::{Request, RequestKind};
 use crate::delivery::teams::Unfit;
 use crate::home::Parts;
 use crate::home::context::HomeContext;
@@ -82,18 +82,25 @@ impl Parts {
     pub fn reconcile_for(&mut self, home: &mut HomeContext, request: &Request, context: &Context) {
         match &request.kind {
             RequestKind::Room(_, stanza) if matches!(**stanza, Stanza::Message(_)) => {}
-            RequestKind::Room(room, _) | RequestKind::Unread(UnreadRequest { room, .. }) if self.teams.follow_meta(home) => {
-                let is_named = home.shared.directory.teams.of_room(room).next().is_some();
-                if is_named || !self.teams.agenda.is_empty() {
-                    // Users may join at a full disk, and one membership is smaller than a seat.
-                    self.reconcile_members(home, room, &[&request.session.jid.to_bare()], true, context);
-                }
-            }
+            RequestKind::Room(room, _) => self.reconcile_before_request(home, room, request, context),
+            kind if let Some(room) = kind.room_read_by_node() => self.reconcile_before_request(home, room, request, context),
             RequestKind::Session(SessionRequest::Bind { .. }) if self.teams.follow_meta(home) => {
                 self.reconcile_before_bind(home, &request.session.jid.to_bare(), context);
             }
             RequestKind::Import(import) => self.teams.note_import(&import.account),
             _ => {}
+        }
+    }
+
+    fn reconcile_before_request(&mut self, home: &mut HomeContext, room: &BareJid, request: &Request, context: &Context) {
+        if !self.teams.follow_meta(home) {
+            return;
+        }
+
+        let is_named = home.shared.directory.teams.of_room(room).next().is_some();
+        if is_named || !self.teams.agenda.is_empty() {
+            // Users may join at a full disk, and one membership is smaller than a seat.
+            self.reconcile_members(home, room, &[&request.session.jid.to_bare()], true, context);
         }
     }
 

@@ -24,6 +24,7 @@ pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
             Some(To::Listings(proto::Listings { listings: rooms.iter().map(listings::encode).collect() }))
         }
         Verdict::AccountReply(reply) => Some(To::AccountReply(reply.rest.clone())),
+        Verdict::Hits(xml) => Some(To::Hits(xml.clone())),
         Verdict::VCard(vcard) => Some(To::Vcard(card(vcard.as_ref()))),
         Verdict::AskAccount(account) => Some(To::AskAccount(account.to_string())),
         Verdict::Letters(all) => Some(To::Letters(proto::Letters { letters: all.iter().map(letters::encode).collect() })),
@@ -92,6 +93,7 @@ pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
         Some(From::Reply(rest)) => Verdict::Reply(Encoded { name: StanzaName::Iq, rest }),
         Some(From::Listings(rooms)) => Verdict::Listings(rooms.listings.into_iter().map(listings::decode).collect()),
         Some(From::AccountReply(rest)) => Verdict::AccountReply(Encoded { name: StanzaName::Iq, rest }),
+        Some(From::Hits(xml)) => Verdict::Hits(xml),
         Some(From::Vcard(card)) => Verdict::VCard(card.xml.as_deref().map(Fragment::from_stored)),
         Some(From::AskAccount(account)) => Verdict::AskAccount(BareJid::from_stored(&account)),
         Some(From::Letters(all)) => {

@@ -7,7 +7,7 @@ use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Jid, Presence, Prese
 use super::{
     Decoded, accounts, card, decode_shard, full_jid, listings, message_imports, proto, read_session, session, stanza, teams,
 };
-use crate::delivery::request::{Request, RequestKind, Resume, Search, UnreadRequest, WhichSessions};
+use crate::delivery::request::{HitsRequest, Request, RequestKind, Resume, Search, UnreadRequest, WhichSessions};
 use crate::delivery::room_list::WhichRooms;
 use crate::wire::sessions::to_priority;
 use crate::wire::trash;
@@ -67,6 +67,12 @@ pub(super) fn encode_request(request: &Request) -> proto::Request {
         RequestKind::Unread(UnreadRequest { room, after, is_vouched_for }) => {
             To::Unread(proto::UnreadRequest { room: room.to_string(), after: after.clone(), is_vouched_for: *is_vouched_for })
         }
+        RequestKind::Hits(asked) => To::Hits(proto::HitsRequest {
+            room: asked.room.to_string(),
+            words: asked.words.clone(),
+            before: asked.before.clone(),
+            max: asked.max,
+        }),
         RequestKind::Trash(request) => To::Trash(trash::encode_request(request).into()),
         RequestKind::Teams(query) => To::Teams(teams::encode_query(query)),
         RequestKind::Gap(gap) => To::Gap(proto::Gap {
@@ -179,6 +185,9 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
         From::BackendSettings(_) => RequestKind::BackendSettings,
         From::Unread(proto::UnreadRequest { room, after, is_vouched_for }) => {
             RequestKind::Unread(UnreadRequest { room: BareJid::from_stored(&room), after, is_vouched_for })
+        }
+        From::Hits(proto::HitsRequest { room, words, before, max }) => {
+            RequestKind::Hits(Box::new(HitsRequest { room: BareJid::from_stored(&room), words, before, max }))
         }
         From::Trash(request) => RequestKind::Trash(Box::new(trash::decode_request(&request)?)),
         From::Teams(query) => RequestKind::Teams(Box::new(teams::decode_query(&query))),

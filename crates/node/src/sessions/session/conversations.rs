@@ -1,13 +1,15 @@
-//! Gathers the list of an account's conversations from the homes of the account and of its rooms.
+//! Gathers the list of an account's conversations, or the hits of a search in many rooms, from the homes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use conclave_accounts::AccountIq;
-use conclave_accounts::features::conversations::{ListRequest, NoCount, RoomPage};
+use conclave_accounts::features::conversations::{ListRequest, Positions, RoomError, RoomPage};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::{RequestKind, UnreadRequest};
-use conclave_xmpp::{BareJid, Element, Head, Iq, IqKind, Session, Stanza, StanzaError};
+use conclave_cluster::room_search::{Hits, RoomSearch};
+use conclave_xmpp::{BareJid, Element, Head, Iq, IqKind, Session, StanzaError, stanza_text};
+use futures_util::stream::{BoxStream, SelectAll};
 use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, timeout_at};
 
@@ -21,7 +23,10 @@ const LIST_MAX: Duration = Duration::from_secs(4);
 /// How many rooms are asked at once. Each shard has its own share, of at least one, so a shard without a home holds up no other.
 const ROOMS_AT_ONCE: usize = 16;
 
-/// Who asks for a list.
+/// The payloads of a room's reply.
+type RoomAnswer = Result<Vec<Element>, RoomError>;
+
+/// Who asks for a list or a search.
 #[derive(Clone, Copy)]
 pub(super) struct Asker<'a> {
     pub hub: &'a Hub,
@@ -47,43 +52,72 @@ impl Asker<'_> {
         }
 
         let page = RoomPage::parse(&of_account)?;
-        let mut answers = BTreeMap::new();
-        let mut shards: BTreeMap<u16, Vec<_>> = BTreeMap::new();
-        for (listed, after) in &page.rooms {
-            match self.own_room(listed) {
-                Ok(room) => {
-                    let shard = self.hub.shard_of(&room);
-                    let asked =
-                        UnreadRequest { room, after: after.clone(), is_vouched_for: self.is_backend && request.names(listed) };
-                    shards
-                        .entry(shard)
-                        .or_default()
-                        .push(async move { (listed, self.ask(shard, RequestKind::Unread(asked)).await) });
-                }
-                Err(reason) => drop(answers.insert(listed, Err(reason))),
-            }
-        }
+        let count = |listed: &BareJid, room, after| {
+            let is_vouched_for = self.is_backend && request.names(listed);
+            RequestKind::Unread(UnreadRequest { room, after, is_vouched_for })
+        };
 
-        let share = (ROOMS_AT_ONCE / shards.len().max(1)).max(1);
-        let mut pending = stream::SelectAll::new();
-        for rooms in shards.into_values() {
-            pending.push(stream::iter(rooms).buffer_unordered(share).boxed());
-        }
+        let mut answers = BTreeMap::new();
+        let mut pending = self.ask_rooms(&page.rooms, count);
         while let Ok(Some((room, answer))) = timeout_at(deadline, pending.next()).await {
-            answers.insert(room, answer.map_err(|error| NoCount::of(&error)));
+            answers.insert(room, answer.and_then(|mut payloads| payloads.pop().ok_or(RoomError::Unavailable)));
         }
         Ok(page.finish(answers))
     }
 
+    pub async fn search(self, search: &RoomSearch) -> Element {
+        let deadline = Instant::now() + LIST_MAX;
+        let find = |_: &BareJid, room, before| RequestKind::Hits(Box::new(search.for_home(room, before)));
+
+        let mut hits = Hits::new(search);
+        let mut pending = self.ask_rooms(&search.rooms, find);
+        while let Ok(Some((room, answer))) = timeout_at(deadline, pending.next()).await {
+            hits.add(room, answer);
+        }
+        hits.finish()
+    }
+
+    /// Gives each room's answer as it comes. `request` gets the room as listed, as its home spells it, and its position.
+    fn ask_rooms<'r>(
+        self,
+        rooms: &'r Positions,
+        request: impl Fn(&BareJid, BareJid, Option<String>) -> RequestKind,
+    ) -> SelectAll<BoxStream<'r, (&'r BareJid, RoomAnswer)>>
+    where
+        Self: 'r,
+    {
+        let mut refused = Vec::new();
+        let mut shards: BTreeMap<u16, Vec<_>> = BTreeMap::new();
+        for (listed, position) in rooms {
+            match self.own_room(listed) {
+                Ok(room) => {
+                    let shard = self.hub.shard_of(&room);
+                    let kind = request(listed, room, position.clone());
+                    let answer = async move { (listed, self.ask(shard, kind).await.map_err(|error| RoomError::of(&error))) };
+                    shards.entry(shard).or_default().push(answer);
+                }
+                Err(reason) => refused.push((listed, Err(reason))),
+            }
+        }
+
+        let share = (ROOMS_AT_ONCE / shards.len().max(1)).max(1);
+        let mut pending = SelectAll::new();
+        pending.push(stream::iter(refused).boxed());
+        for rooms in shards.into_values() {
+            pending.push(stream::iter(rooms).buffer_unordered(share).boxed());
+        }
+        pending
+    }
+
     /// The room's address as its home spells it.
-    fn own_room(self, listed: &BareJid) -> Result<BareJid, NoCount> {
+    fn own_room(self, listed: &BareJid) -> Result<BareJid, RoomError> {
         let service = self.hub.service_domain.as_str();
         let room = listed.spelt_like([service]).to_bare();
         if room.domain() != service {
-            return Err(NoCount::Remote);
+            return Err(RoomError::Remote);
         }
 
-        room.check_strict().map_err(|_| NoCount::Gone)?;
+        room.check_strict().map_err(|_| RoomError::Gone)?;
         Ok(room)
     }
 
@@ -93,20 +127,24 @@ impl Asker<'_> {
         let shard = self.hub.shard_of(&account);
 
         let iq = Iq { head: Head { id: Some("list".into()), ..Head::default() }, kind: IqKind::Get, payloads: vec![payload] };
-        self.ask(shard, RequestKind::AccountIq(Box::new(AccountIq { account, sender, iq }))).await
+        let mut payloads = self.ask(shard, RequestKind::AccountIq(Box::new(AccountIq { account, sender, iq }))).await?;
+        payloads.pop().ok_or_else(unanswered)
     }
 
-    /// Returns the payload of the home's result.
-    async fn ask(self, shard: u16, kind: RequestKind) -> Result<Element, StanzaError> {
-        let Ok(Some(Verdict::AccountReply(reply))) = self.hub.ask(self.handle, shard, kind, Turn::default()).await else {
-            return Err(unanswered());
+    /// Returns the payloads of all stanzas of the home's reply. The last is that of the IQ result.
+    async fn ask(self, shard: u16, kind: RequestKind) -> Result<Vec<Element>, StanzaError> {
+        let stanzas = match self.hub.ask(self.handle, shard, kind, Turn::default()).await {
+            Ok(Some(Verdict::AccountReply(reply))) => stanza_text::elements(&reply.for_receiver(self.hub.domain.as_str())),
+            Ok(Some(Verdict::Hits(xml))) => stanza_text::elements(&xml),
+            _ => return Err(unanswered()),
         };
-        let Ok(Stanza::Iq(mut iq)) = Stanza::from_text(&reply.for_receiver(self.hub.domain.as_str())) else {
-            return Err(unanswered());
-        };
+        let stanzas = stanzas.map_err(|_| unanswered())?;
 
-        let payload = iq.payloads.pop().ok_or_else(unanswered)?;
-        if iq.kind == IqKind::Result { Ok(payload) } else { Err(read_error(&payload)) }
+        let iq = stanzas.last().ok_or_else(unanswered)?;
+        if iq.attribute("type") != Some("result") {
+            return Err(iq.children().last().map_or_else(unanswered, read_error));
+        }
+        Ok(stanzas.into_iter().flat_map(Element::into_children).collect())
     }
 }
 

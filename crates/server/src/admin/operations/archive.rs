@@ -103,6 +103,7 @@ impl Operation for RoomMessages {
             start: self.start,
             end: self.end,
             sender: self.sender.map(|sender| node.domains().account(&sender)).transpose()?,
+            words: None,
             contains: self.contains,
             content_kind,
             with_hidden: false,

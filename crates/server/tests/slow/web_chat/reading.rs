@@ -96,6 +96,36 @@ fn badges_have_the_counts_of_the_server(screen: Screen) {
 }
 
 #[test]
+fn a_slow_list_of_direct_chats_does_not_hold_back_the_counts_of_rooms() {
+    const ROOM_BADGE: &str = "[data-room-jid^=annex] .badge";
+    const LOSE_DIRECT_LISTS: &str = "(() => {
+        const send = socket.send.bind(socket);
+        socket.send = (frame) => /<conversations[^>]* direct=.true/.test(frame) || send(frame);
+    })()";
+
+    let team = Team::start();
+    let mut colleague = team.colleague();
+    let mut tab = team.tab();
+    tab.page.eval(LOSE_DIRECT_LISTS);
+
+    team.run("group create Annex --room annex");
+    team.run("group add Annex user user2");
+    tab.open_room("annex");
+    tab.open_room("hall");
+    colleague.enter("annex", "user2");
+    ["one", "two", "three"].into_iter().for_each(|line| colleague.say("annex", line));
+    tab.page.sees_in(ROOM_BADGE, "3");
+
+    let mut phone = team.0.bind("user", "phone");
+    let (second, _) = phone.archive("annex").into_iter().find(|(_, text)| text == "two").unwrap();
+    phone.mark_read("annex", &second);
+    tab.page.sees_in(ROOM_BADGE, "1");
+
+    colleague.say("annex", "four");
+    tab.page.sees_in(ROOM_BADGE, "2");
+}
+
+#[test]
 fn a_new_room_does_not_cover_the_lists_of_a_phone() {
     let team = Team::start();
     let mut colleague = team.colleague();

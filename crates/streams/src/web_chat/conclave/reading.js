@@ -106,9 +106,12 @@ function takeCountsFromServer(client) {
     if (!api.connection.authenticated()) return;
 
     try {
-      const entries = [...(await listConversations(client, false)), ...(await listConversations(client, true))];
-      await Promise.all(entries.map((entry) => showCount(client, entry)));
-      if (entries.some((entry) => entry.getAttribute("error") === "unavailable")) countAfter(RECOUNT_AFTER_MS);
+      // Each list is shown at once. Later, it would overwrite the count of a line that has arrived since.
+      for (const direct of [false, true]) {
+        const entries = await listConversations(client, direct);
+        await Promise.all(entries.map((entry) => showCount(client, entry)));
+        if (entries.some((entry) => entry.getAttribute("error") === "unavailable")) countAfter(RECOUNT_AFTER_MS);
+      }
     } catch (error) {
       if (error instanceof Element && error.querySelector("error[type=wait]")) countAfter(RECOUNT_AFTER_MS);
     }
@@ -150,6 +153,9 @@ async function showCount({ api, state }, entry) {
   const jid = entry.getAttribute("jid") ?? "";
   const count = Number(entry.getAttribute("count"));
   const chat = entry.localName === "chat" && count ? await api.chats.get(jid, {}, true) : state.chatboxes.get(jid);
+
+  // The count includes the lines that Converse has received, but has yet to add to the badge.
+  await chat?.msg_chain;
 
   // The open chat is being read, or has the counts of what came in below its reader.
   if (chat?.get("hidden")) chat.save({ num_unread: count, num_unread_general: count });

@@ -1,4 +1,4 @@
-// The dialog that searches the open chat, or all chats, at the server (XEP-0431).
+// The dialog that searches the open chat, or all chats, at the server.
 
 import { idOf, readArchive, timeOf } from "./archive.js";
 import { archiveKey, reasonOf } from "./common.js";
@@ -7,6 +7,11 @@ import { lineWithId } from "./references.js";
 import { showMessage } from "./scrolling.js";
 
 const FULL_TEXT = "{urn:xmpp:fulltext:0}fulltext";
+
+const ROOM_SEARCH = "urn:conclave:search:1";
+
+/** How many rooms the server searches with one request. */
+const ROOMS_MAX = 250;
 
 /** How many hits the dialog adds at a time. */
 const PAGE_HITS = 20;
@@ -36,22 +41,34 @@ class Search {
   /** @type {string[]} Why archives could not be searched. */
   problems = [];
 
+  /** @type {(ArchiveCursor | RoomsCursor)[]} */
+  cursors = [];
+
   /**
    * @param {Client} client
    * @param {string} words
-   * @param {SearchSource[]} sources
+   * @param {SearchScope} scope
    */
-  constructor(client, words, sources) {
+  constructor(client, words, { archive, rooms }) {
     this.client = client;
     this.words = words;
-    this.cursors = sources.map((source) => ({ source, before: "", isComplete: false, hits: /** @type {Hit[]} */ ([]) }));
+
+    this.readAlone(archive);
+    for (let start = 0; start < rooms.length; start += ROOMS_MAX) {
+      this.cursors.push(new RoomsCursor(this, rooms.slice(start, start + ROOMS_MAX)));
+    }
+  }
+
+  /** @param {SearchSource} source */
+  readAlone(source) {
+    this.cursors.push(new ArchiveCursor(this, source));
   }
 
   /** @param {AbortSignal} signal */
   async next(signal) {
-    // An account can run only one search at a time. A page may be empty although the archive goes on.
+    // An account can run only one search at a time. A page may be empty although the archive goes on. A read may add cursors.
     for (const cursor of this.cursors) {
-      while (!cursor.hits.length && !cursor.isComplete && !signal.aborted) await this.read(cursor);
+      while (!cursor.hits.length && !cursor.isComplete && !signal.aborted) await cursor.read();
     }
 
     const newest = this.cursors.filter(({ hits }) => hits.length).sort((a, b) => +b.hits[0].time - +a.hits[0].time);
@@ -61,35 +78,125 @@ class Search {
   hasMore() {
     return this.cursors.some(({ hits, isComplete }) => hits.length || !isComplete);
   }
+}
 
-  /** @param {Search["cursors"][number]} cursor */
-  async read(cursor) {
-    const { name, room, peer } = cursor.source;
-    const query = { room, fields: { [FULL_TEXT]: this.words, with: peer }, paging: { max: PAGE_HITS, before: cursor.before } };
+/** Pages back through one archive, with its own queries. */
+class ArchiveCursor {
+  /** @type {Hit[]} */
+  hits = [];
+  isComplete = false;
+
+  /**
+   * @param {Search} search
+   * @param {SearchSource} source
+   */
+  constructor(search, source) {
+    this.search = search;
+    this.source = source;
+    this.before = source.before ?? "";
+  }
+
+  async read() {
+    const { client, words } = this.search;
+    const { name, room, peer } = this.source;
+    const query = { room, fields: { [FULL_TEXT]: words, with: peer }, paging: { max: PAGE_HITS, before: this.before } };
 
     try {
       // Another server may ignore the field, and so answer with every message.
-      if (room && !(await this.client.api.disco.supports("urn:xmpp:fulltext:0", room))) {
-        return this.giveUp(cursor, `${name} has no archive that can be searched.`);
+      if (room && !(await client.api.disco.supports("urn:xmpp:fulltext:0", room))) {
+        return this.giveUp(`${name} has no archive that can be searched.`);
       }
 
-      const page = await readArchive(this.client, query);
-      cursor.hits = page.stanzas.map((stanza) => hitOf(this.client, stanza, room)).reverse();
-      cursor.before = page.first ?? "";
-      cursor.isComplete = page.isComplete || !page.first;
+      const page = await readArchive(client, query);
+      this.hits = page.stanzas.map((stanza) => hitOf(client, stanza, room)).reverse();
+      this.before = page.first ?? "";
+      this.isComplete = page.isComplete || !page.first;
     } catch (error) {
-      this.giveUp(cursor, `${name}: ${reasonOf(error)}`);
+      this.giveUp(`${name}: ${reasonOf(error)}`);
+    }
+  }
+
+  /** @param {string} problem */
+  giveUp(problem) {
+    this.isComplete = true;
+    this.search.problems.push(problem);
+  }
+}
+
+/** Pages back through many rooms, with one request for each page. */
+class RoomsCursor {
+  /** @type {Hit[]} */
+  hits = [];
+
+  /**
+   * @param {Search} search
+   * @param {SearchSource[]} rooms
+   */
+  constructor(search, rooms) {
+    this.search = search;
+    /** The rooms that have more to search. */
+    this.rooms = rooms;
+  }
+
+  get isComplete() {
+    return !this.rooms.length;
+  }
+
+  async read() {
+    const { client, words } = this.search;
+    const asked = this.rooms;
+    this.rooms = [];
+
+    const iq = converse.env.$iq({ type: "get" }).c("search", { xmlns: ROOM_SEARCH, words, max: PAGE_HITS });
+    for (const { room, before } of asked) iq.c("room", { jid: room, before }).up();
+
+    try {
+      this.take(await client.api.sendIQ(iq), asked);
+    } catch (error) {
+      // A guest, or a cluster below feature level 22, has only the rooms' own queries.
+      const isUnsupported = error instanceof Element && error.querySelector("error > service-unavailable");
+      if (isUnsupported) asked.forEach((source) => this.search.readAlone(source));
+      else this.search.problems.push(`Rooms: ${reasonOf(error)}`);
     }
   }
 
   /**
-   * @param {Search["cursors"][number]} cursor
-   * @param {string} problem
+   * @param {Element} reply
+   * @param {SearchSource[]} asked
    */
-  giveUp(cursor, problem) {
-    cursor.isComplete = true;
-    this.problems.push(problem);
+  take(reply, asked) {
+    const names = new Map(asked.map(({ room, name }) => [room, name]));
+    this.hits = [...reply.querySelectorAll("search > hit")].map((hit) => roomHitOf(hit, names));
+
+    for (const row of reply.querySelectorAll("search > room")) {
+      const room = row.getAttribute("jid") ?? "";
+      const source = { name: names.get(room) ?? room, room, before: row.getAttribute("before") ?? undefined };
+
+      // The room's own query reaches another server, retries after a timeout, or gets the reason for a refusal.
+      if (row.hasAttribute("error")) this.search.readAlone(source);
+      else this.rooms.push(source);
+    }
   }
+}
+
+/**
+ * @param {Element} hit
+ * @param {Map<string | undefined, string>} names The names of the rooms.
+ * @returns {Hit}
+ */
+function roomHitOf(hit, names) {
+  const chat = hit.getAttribute("room") ?? "";
+  const chatName = names.get(chat) ?? chat;
+
+  return {
+    chat,
+    chatName,
+    isInRoom: true,
+    author: hit.getAttribute("nick") ?? chatName,
+    text: hit.textContent ?? "",
+    time: new Date(hit.getAttribute("time") ?? 0),
+    id: hit.id,
+  };
 }
 
 /**
@@ -171,19 +278,19 @@ class SearchDialog {
     const words = this.words.value.trim();
     if (!words) return;
 
-    const search = new Search(this.client, words, this.sources());
+    const search = new Search(this.client, words, this.scope());
     this.more.onclick = () => this.addHits(search);
     this.addHits(search);
   }
 
-  /** @returns {SearchSource[]} */
-  sources() {
+  /** @returns {SearchScope} */
+  scope() {
     /** @param {Chat} chat */
     const sourceOf = (chat) => ({ name: chat.getDisplayName(), [chat.occupants ? "room" : "peer"]: chat.get("jid") });
-    if (this.chat && !this.everywhere.checked) return [sourceOf(this.chat)];
+    if (this.chat && !this.everywhere.checked) return { archive: sourceOf(this.chat), rooms: [] };
 
     const rooms = this.client.state.chatboxes.filter((chat) => chat.occupants && !chat.get("closed"));
-    return [{ name: "Direct chats" }, ...rooms.map(sourceOf)];
+    return { archive: { name: "Direct chats" }, rooms: rooms.map(sourceOf) };
   }
 
   /** @param {Search} search */

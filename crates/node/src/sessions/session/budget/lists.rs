@@ -1,4 +1,5 @@
-//! Limits the lists of conversations that one account gets from this node. Each costs up to 250 reads of archives.
+//! Limits the lists that one account gets from this node: of conversations, and of the hits of a search in many rooms. Each costs
+//! up to 250 reads of archives.
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -32,7 +33,7 @@ impl ListLimit {
         self.count(now)?;
 
         let running = timeout(WAIT_MAX, self.running.lock()).await;
-        running.map_err(|_| StanzaError::wait("another list for your account is in progress; try again"))
+        running.map_err(|_| StanzaError::wait("another list or search for your account is in progress; try again"))
     }
 
     pub fn is_rested(&self, now: u64) -> bool {
@@ -43,7 +44,9 @@ impl ListLimit {
         let mut empty_at = self.empty_at.locked();
         let later = now.max(*empty_at) + COST_MS;
         if later > now + MINUTE_MS {
-            return Err(StanzaError::wait(format!("an account gets at most {PER_MINUTE_MAX} lists a minute; try again later")));
+            let text =
+                format!("an account gets at most {PER_MINUTE_MAX} lists a minute, of conversations or hits; try again later");
+            return Err(StanzaError::wait(text));
         }
 
         *empty_at = later;
