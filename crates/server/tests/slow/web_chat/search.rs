@@ -68,3 +68,39 @@ fn a_hit_leads_to_its_place_in_the_history(screen: Screen) {
 
     assert!(!colleague.archive("hall").iter().any(|(_, text)| text.contains("/search")));
 }
+
+#[test]
+fn one_request_searches_all_rooms_for_each_page_of_hits() {
+    let team = Team::with(1, &FLOOD);
+    let mut colleague = team.colleague();
+    let mut tab = team.tab();
+    team.run("group create Annex --room annex");
+    team.run("group add Annex user user2");
+    team.run("group create Unkept --room unkept");
+    team.run("room set unkept enablearchiving=0");
+    team.run("group add Unkept user");
+    ["annex", "unkept", "hall"].into_iter().for_each(|room| tab.open_room(room));
+
+    colleague.enter("annex", "user2");
+    for number in 10..35 {
+        colleague.say(if number % 2 == 0 { "hall" } else { "annex" }, &format!("budget {number}"));
+    }
+
+    tab.page.press("Search");
+    tab.page.press("In all chats");
+    tab.page.fill("Words to find", "budget\n");
+    tab.page.finds("#conclave-search-status", "Unkept has no archive");
+    let shown = |tab: &mut Tab| tab.page.eval(&format!("texts('{HITS} span')"));
+    let hits_from = |first: u32| Vec::from_iter((first..35).map(|number| format!("budget {number}"))).join(",");
+    assert_eq!(shown(&mut tab), hits_from(15));
+
+    tab.page.press("Older hits");
+    tab.page.finds(HITS, "budget 10");
+    assert_eq!(shown(&mut tab), hits_from(10));
+
+    assert_eq!(tab.page.eval("sent.filter((frame) => frame.includes('urn:conclave:search:1')).length"), 2);
+    assert_eq!(tab.page.eval("sent.filter((frame) => frame.includes('}fulltext') && frame.includes('@conference')).length"), 0);
+
+    tab.page.press("budget 11");
+    tab.page.sees_in(".conclave-target", "budget 11");
+}
