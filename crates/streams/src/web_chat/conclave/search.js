@@ -153,9 +153,9 @@ class RoomsCursor {
     try {
       this.take(await client.api.sendIQ(iq), asked);
     } catch (error) {
-      // A guest, or a cluster below feature level 22, has only the rooms' own queries.
-      const isUnsupported = error instanceof Element && error.querySelector("error > service-unavailable");
-      if (isUnsupported) asked.forEach((source) => this.search.readAlone(source));
+      // The rooms' own queries work for a guest too, and for an account that has used up its lists of this minute.
+      const isRefused = error instanceof Element;
+      if (isRefused) asked.forEach((source) => this.search.readAlone(source));
       else this.search.problems.push(`Rooms: ${reasonOf(error)}`);
     }
   }
