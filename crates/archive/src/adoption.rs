@@ -35,7 +35,7 @@ impl Archive {
     pub fn adopt_segment(&mut self, name: &str, file: &Path) -> Result<(), MergeError> {
         let invalid_name = || MergeError::BadCopy(Damage::new(file, 0, format!("invalid segment name {name:?}")));
         let first = names::segment_first(name).ok_or_else(invalid_name)?;
-        let live = match Live::of_whole(file, first) {
+        let live = match Live::of_whole(file, first, self.shared.party_names) {
             Ok(live) => live,
             Err(error) => return Err(MergeError::BadCopy(Damage::lasting(error)?)),
         };
@@ -107,7 +107,7 @@ impl Archive {
     pub(crate) fn finish_adopting(&mut self) -> io::Result<()> {
         for first in names::list(&self.dir, names::GOT)? {
             let got = names::path(&self.dir, first, names::GOT);
-            match Live::of_whole(&got, first) {
+            match Live::of_whole(&got, first, self.shared.party_names) {
                 Ok(live) => self.place(&live.summary())?,
                 Err(error) => {
                     Damage::lasting(error)?;

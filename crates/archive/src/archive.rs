@@ -9,6 +9,7 @@ use crate::disk::{self, File};
 use crate::imported::{IMPORTED, SEGMENT_FRACTION};
 use crate::index::live::Live;
 use crate::index::stored::Stored;
+use crate::party::{PartyNames, no_names};
 use crate::reader::ArchiveReader;
 use crate::record::{BODY_BYTES_MAX, HEAD_BYTES, RecordHeader};
 use crate::segment::{ArchiveSegment, Index};
@@ -72,7 +73,13 @@ impl Archive {
     /// Opens or creates the directory, and truncates any torn tail that a crash left. Damage is not fatal:
     /// [`damaged`](Self::damaged) reports it. Fails without changing anything if a newer version of this program wrote the files.
     pub fn open(dir: &Path) -> io::Result<Self> {
-        Self::open_with(dir, SEGMENT_BYTES_MAX)
+        Self::open_with_parties(dir, no_names)
+    }
+
+    /// The same for an archive that queries filter by [party](crate::RecordQuery::party). The indexes that [`open`](Self::open)
+    /// writes let such a query read every record, until [`verify`](Self::verify) rebuilds them here.
+    pub fn open_with_parties(dir: &Path, party_names: PartyNames) -> io::Result<Self> {
+        Self::open_sized(dir, SEGMENT_BYTES_MAX, party_names)
     }
 
     /// The `(index, part)` of the last appended record, even if that record has expired since. `None` if no record was ever
@@ -147,7 +154,8 @@ impl Archive {
         let path = names::path(&self.dir, head.index, names::SEGMENT);
         let file = File::create(&path)?;
         file.write(&header(head.index), 0)?;
-        let segment = Arc::new(ArchiveSegment { first: head.index, path, index: Index::Live(RwLock::new(Live::new())) });
+        let index = Index::Live(RwLock::new(Live::new(self.shared.party_names)));
+        let segment = Arc::new(ArchiveSegment { first: head.index, path, index });
         let mut tail = Tail {
             segment: Arc::clone(&segment),
             file,
@@ -276,7 +284,10 @@ impl Tail {
         debug_assert_eq!(start + bytes.len() as u64, self.bytes, "the write must end where the next record begins");
 
         self.file.write(&bytes, *start)?;
-        heads.iter().for_each(|(offset, head, head_bytes)| self.segment.add(*offset, head, head_bytes));
+        for (offset, head, head_bytes) in &heads {
+            let body_at = (offset - start) as usize + HEAD_BYTES;
+            self.segment.add(*offset, head, head_bytes, &bytes[body_at..body_at + head.length as usize]);
+        }
         Ok(())
     }
 }

@@ -113,7 +113,7 @@ impl Archive {
 
     /// Rebuilds a segment's index. The caller holds the `files` lock.
     fn index_again(&mut self, segment: &ArchiveSegment) -> io::Result<()> {
-        match (Live::of_whole(&segment.path, segment.first), &segment.index) {
+        match (Live::of_whole(&segment.path, segment.first, self.shared.party_names), &segment.index) {
             (Ok(live), Index::Live(former)) => *writing(former) = live,
             (Ok(live), _) => {
                 let index = Index::Stored(Stored::write(&segment.path.with_extension(names::INDEX), &live)?);

@@ -3,11 +3,14 @@
 
 mod filter;
 pub mod live;
+mod party_column;
 pub mod stored;
 
 use std::io;
+use std::ops::{Range, RangeInclusive};
 
 use crate::Position;
+use crate::party::{Parties, Party};
 
 /// An entry of a segment's index: a record's file offset, and the fields that a query can filter on without reading the record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,10 +41,42 @@ pub struct SegmentSummary {
     pub hash: [u8; 32],
 }
 
+/// The records of one room or account in a range of positions.
+pub struct OwnerRange {
+    pub owner: u64,
+    pub positions: RangeInclusive<Position>,
+}
+
 /// The index entries of one room or account in one segment, in log order.
 pub trait OwnerEntries {
     fn length(&self) -> u32;
     fn entry(&mut self, at: u32) -> io::Result<IndexEntry>;
+    fn parties(&mut self, at: u32) -> io::Result<Parties>;
+
+    /// Announces that the caller will ask for these entries, so that one read can fetch them all.
+    fn read_ahead(&mut self, _places: Range<u32>) -> io::Result<()> {
+        Ok(())
+    }
+
+    /// Takes entries off one end of `places` until one may have `party`, and returns that one.
+    fn take_next(&mut self, places: &mut Range<u32>, party: Option<Party>, backwards: bool) -> io::Result<Option<u32>> {
+        let mut next = || if backwards { places.next_back() } else { places.next() };
+        let Some(party) = party else { return Ok(next()) };
+
+        while let Some(at) = next() {
+            if self.parties(at)?.may_have(party) {
+                return Ok(Some(at));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The entries with these positions.
+    fn places_of(&mut self, positions: &RangeInclusive<Position>) -> io::Result<Range<u32>> {
+        let start = self.count_while(&|entry| entry.position() < *positions.start())?;
+        let end = self.count_while(&|entry| entry.position() <= *positions.end())?;
+        Ok(start..end)
+    }
 
     /// Counts the entries before the first one for which `holds` is false, by binary search.
     fn count_while(&mut self, holds: &dyn Fn(&IndexEntry) -> bool) -> io::Result<u32> {
@@ -55,15 +90,5 @@ pub trait OwnerEntries {
             }
         }
         Ok(low)
-    }
-}
-
-impl OwnerEntries for &[IndexEntry] {
-    fn length(&self) -> u32 {
-        self.len() as u32
-    }
-
-    fn entry(&mut self, at: u32) -> io::Result<IndexEntry> {
-        Ok(self[at as usize])
     }
 }

@@ -37,6 +37,7 @@ mod merge;
 mod names;
 mod open;
 mod page;
+mod party;
 mod reader;
 mod record;
 mod remains;
@@ -64,6 +65,7 @@ pub use filler::NOBODY;
 pub use floor::floor_in;
 pub use imported::imported_part;
 pub use merge::{Conflict, Merge};
+pub use party::{Party, PartyNames};
 pub use reader::ArchiveReader;
 pub use remains::Remains;
 pub use repair::{Loss, MergeError, MergePlan};
@@ -103,6 +105,8 @@ pub struct RecordQuery {
     pub start_ms: Option<u64>,
     /// Matches only records dated at or before this time.
     pub end_ms: Option<u64>,
+    /// Skips records that the index shows to be without this party. The caller must still check those that it gets.
+    pub party: Option<Party>,
     /// Whether to return the last matching records instead of the first.
     pub backwards: bool,
     pub max: usize,

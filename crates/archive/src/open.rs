@@ -11,19 +11,20 @@ use crate::damage::Damage;
 use crate::disk::{self, File};
 use crate::index::live::Live;
 use crate::index::stored::Stored;
+use crate::party::PartyNames;
 use crate::segment::{ArchiveSegment, Index};
 use crate::shared::{SegmentsSnapshot, SharedArchive, writing};
 use crate::sync_mark::Synced;
 use crate::{Position, floor_in, names, segment_file};
 
 impl Archive {
-    pub(crate) fn open_with(dir: &Path, segment_bytes_max: u64) -> io::Result<Self> {
+    pub(crate) fn open_sized(dir: &Path, segment_bytes_max: u64, party_names: PartyNames) -> io::Result<Self> {
         disk::create_dir(dir)?;
         for first in names::list(dir, names::SEGMENT)? {
             segment_file::check_format(&names::path(dir, first, names::SEGMENT), first)?;
         }
         names::remove_unfinished(dir)?;
-        let (shared, synced) = (Arc::new(SharedArchive::default()), Synced::default());
+        let (shared, synced) = (Arc::new(SharedArchive::new(party_names)), Synced::default());
         let dir = dir.to_owned();
         let mut archive =
             Self { dir, segment_bytes_max, shared, tail: None, last: None, synced, is_unfinished: false, layout: 0 };
@@ -98,7 +99,7 @@ impl Archive {
     fn load_last(&self, first: u64) -> io::Result<Option<(Tail, Position)>> {
         let path = names::path(&self.dir, first, names::SEGMENT);
         let (synced_bytes, synced_last) = self.synced_of(first);
-        let (live, read) = Live::scan(&path, first);
+        let (live, read) = Live::scan(&path, first, self.shared.party_names);
         let (mut bytes, mut last) = (live.bytes(), live.last());
         let day = if live.is_empty() { self.synced.day } else { day_of(live.summary().newest_ms) };
         let damage = read.err().map(Damage::lasting).transpose()?;
@@ -169,7 +170,7 @@ impl Archive {
             }
         }
 
-        let index = match scan_closed(&path, first, bytes) {
+        let index = match self.shared.scan_closed(&path, first, bytes) {
             Ok(live) => Index::Stored(Stored::write(&index_path, &live)?),
             Err(error) => Index::Lost { damage: Damage::lasting(error)?, last: next - 1 },
         };
@@ -185,19 +186,25 @@ impl SharedArchive {
         let Some(segment) = view.by_first(first).filter(|segment| !segment.is_open()) else { return Ok(()) };
 
         let known_bytes = segment.summary().map_or(0, |summary| summary.bytes);
-        let live = scan_closed(&segment.path, first, known_bytes)?;
-        let stored = Stored::write(&segment.path.with_extension(names::INDEX), &live)?;
-        let mended = ArchiveSegment { first, path: segment.path.clone(), index: Index::Stored(stored) };
+        let live = self.scan_closed(&segment.path, first, known_bytes)?;
+        self.replace_index(segment, &live)
+    }
+
+    /// Makes `live` the index of a closed segment. The caller holds the `files` lock.
+    pub fn replace_index(&self, segment: &ArchiveSegment, live: &Live) -> io::Result<()> {
+        let stored = Stored::write(&segment.path.with_extension(names::INDEX), live)?;
+        let mended = ArchiveSegment { first: segment.first, path: segment.path.clone(), index: Index::Stored(stored) };
         self.change_view(|view| view.replace(mended));
         Ok(())
     }
-}
 
-/// Reads a segment for a new index. A file that is cut between two records looks intact, and only the old index knows its length.
-fn scan_closed(path: &Path, first: u64, known_bytes: u64) -> io::Result<Live> {
-    let live = Live::of_whole(path, first)?;
-    if live.bytes() < known_bytes {
-        return Err(Damage::truncated(path, live.bytes()).into());
+    /// Reads a segment for a new index. A file that is cut between two records looks intact, and only the old index knows its
+    /// length.
+    fn scan_closed(&self, path: &Path, first: u64, known_bytes: u64) -> io::Result<Live> {
+        let live = Live::of_whole(path, first, self.party_names)?;
+        if live.bytes() < known_bytes {
+            return Err(Damage::truncated(path, live.bytes()).into());
+        }
+        Ok(live)
     }
-    Ok(live)
 }

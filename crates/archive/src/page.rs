@@ -1,11 +1,12 @@
 //! Finds and reads the archive records that match a query.
 
 use std::io;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use crate::disk::File;
 use crate::index::IndexEntry;
-use crate::segment::{ArchiveSegment, Index};
+use crate::segment::{ArchiveSegment, Index, RecordRef};
 use crate::shared::{SegmentsSnapshot, SharedArchive};
 use crate::{Position, Record, RecordPage, RecordQuery};
 
@@ -15,74 +16,105 @@ impl RecordQuery {
     }
 }
 
-/// A record that matches the query, and has not been read yet.
-struct Hit {
-    /// The position of the record's segment in `SegmentsSnapshot::segments`.
-    segment: usize,
-    entry: IndexEntry,
+/// The records of one page, in the query's direction. They have not been read yet.
+#[derive(Default)]
+struct Hits<'a> {
+    by_segment: Vec<SegmentHits<'a>>,
+    count: usize,
+    /// Whether no further record matches.
+    complete: bool,
 }
 
-pub fn page(shared: &SharedArchive, view: &SegmentsSnapshot, query: &RecordQuery) -> io::Result<RecordPage> {
+struct SegmentHits<'a> {
+    segment: &'a ArchiveSegment,
+    entries: Vec<IndexEntry>,
+}
+
+/// Reads a page, and ends it early at `bytes_max` of bodies. Returns its last record in the query's direction, and of the others
+/// those whose bodies pass `keep`. Damage elsewhere in a segment does not matter, because each record has its own checksums.
+pub fn page(
+    shared: &SharedArchive,
+    view: &SegmentsSnapshot,
+    query: &RecordQuery,
+    bytes_max: usize,
+    keep: impl Fn(&[u8]) -> bool,
+) -> io::Result<RecordPage> {
+    let hits = find_outside_gap(shared, view, query)?;
+
+    let mut records = Vec::new();
+    let mut unread = hits.count;
+    let mut bytes = 0;
+    let mut take = |record: RecordRef| {
+        unread -= 1;
+        bytes += record.body().len();
+
+        let is_last = unread == 0 || bytes >= bytes_max;
+        if is_last || keep(record.body()) {
+            records.push(record.into_record());
+        }
+        if is_last { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    };
+
+    for SegmentHits { segment, entries } in hits.by_segment.iter().filter(|hits| !hits.entries.is_empty()) {
+        if segment.visit(query.owner, entries, &mut take)?.is_break() {
+            break;
+        }
+    }
+
+    if query.backwards {
+        records.reverse();
+    }
+    Ok(RecordPage { records, complete: hits.complete && unread == 0 })
+}
+
+fn find_outside_gap<'a>(shared: &SharedArchive, view: &'a SegmentsSnapshot, query: &RecordQuery) -> io::Result<Hits<'a>> {
     let missing = shared.missing().filter(|missing| query.after.is_none_or(|after| after < (missing.upto, u32::MAX)));
-    let Some(missing) = missing else { return page_of_whole(view, query) };
+    let Some(missing) = missing else { return find(view, query) };
     // The query's range overlaps a possible gap in this replica's archive, which ends at `missing.upto`. The query succeeds only
     // if it pages backwards and fills its page before reaching the gap.
     let after = RecordQuery { after: Some((missing.upto, u32::MAX)), ..query.clone() };
-    let page = if query.backwards { page_of_whole(view, &after)? } else { RecordPage::default() };
-    if page.records.len() < query.max || !query.backwards {
+    let hits = if query.backwards { find(view, &after)? } else { Hits::default() };
+    if hits.count < query.max || !query.backwards {
         return Err(missing.damage.clone().into());
     }
-    Ok(RecordPage { complete: false, ..page })
+    Ok(Hits { complete: false, ..hits })
 }
 
-fn page_of_whole(view: &SegmentsSnapshot, query: &RecordQuery) -> io::Result<RecordPage> {
-    let (mut hits, complete) = find(view, query)?;
-    if query.backwards {
-        hits.reverse();
-    }
-    Ok(RecordPage { records: read(view, query.owner, &hits)?, complete })
-}
-
-/// Finds the records of one page, in the query's direction. The returned bool is true if no further records match.
-fn find(view: &SegmentsSnapshot, query: &RecordQuery) -> io::Result<(Vec<Hit>, bool)> {
-    // Look for one extra record, to learn whether this is the last page.
-    let wanted = query.max.saturating_add(1);
-    let mut hits = Vec::new();
+fn find<'a>(view: &'a SegmentsSnapshot, query: &RecordQuery) -> io::Result<Hits<'a>> {
+    let mut hits = Hits::default();
     // How many records of `query.owner` remain in the closed segments that the loop has yet to search.
     let mut left = view.closed.get(&query.owner).copied().unwrap_or(0);
+
     for step in 0..view.segments.len() {
         let at = if query.backwards { view.segments.len() - 1 - step } else { step };
         let segment = &view.segments[at];
-        if hits.len() >= wanted || !segment.concerns(query) {
+        if !segment.concerns(query) {
             continue;
         }
         match &segment.index {
             // This segment is damaged, but the page is already full, so return the page. The query for the next page will fail
             // instead.
-            Index::Lost { .. } if hits.len() >= query.max => return Ok((hits, false)),
+            Index::Lost { .. } if hits.count == query.max => return Ok(hits),
             Index::Stored(_) if left == 0 && !view.is_uncounted => continue,
             _ => {}
         }
-        let selected = segment.select(query, wanted - hits.len())?;
+
+        // Look for one extra record, to learn whether this is the last page.
+        let space = query.max - hits.count;
+        let mut selected = segment.select(query, space.saturating_add(1))?;
         if !segment.is_open() {
             left = left.saturating_sub(u64::from(selected.run));
         }
-        hits.extend(selected.entries.into_iter().map(|entry| Hit { segment: at, entry }));
-    }
-    let complete = hits.len() <= query.max;
-    hits.truncate(query.max);
-    Ok((hits, complete))
-}
 
-/// Reads the records at `hits`. Damage elsewhere in a segment does not matter, because each record has its own checksums.
-fn read(view: &SegmentsSnapshot, owner: u64, hits: &[Hit]) -> io::Result<Vec<Record>> {
-    let mut records = Vec::with_capacity(hits.len());
-    for same_segment in hits.chunk_by(|one, next| one.segment == next.segment) {
-        let segment = &view.segments[same_segment[0].segment];
-        let entries = Vec::from_iter(same_segment.iter().map(|hit| hit.entry));
-        records.extend(segment.read_all(&File::open(&segment.path)?, owner, &entries)?);
+        let has_more = selected.entries.len() > space;
+        selected.entries.truncate(space);
+        hits.count += selected.entries.len();
+        hits.by_segment.push(SegmentHits { segment, entries: selected.entries });
+        if has_more {
+            return Ok(hits);
+        }
     }
-    Ok(records)
+    Ok(Hits { complete: true, ..hits })
 }
 
 /// Reads one record. Fails if this replica's archive may have a gap at or after `position`. The gap could hide a retraction of

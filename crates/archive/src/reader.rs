@@ -9,6 +9,9 @@ use crate::disk::read_readable;
 use crate::shared::{SegmentsSnapshot, SharedArchive, reading};
 use crate::{Record, RecordPage, RecordQuery, SegmentInfo, names, page};
 
+/// A sifted page ends once it has read this many bytes of bodies. That bounds its memory, and how long a wipe waits for it.
+const SIFTED_BYTES_MAX: usize = 1 << 20;
+
 /// Answers queries while the [`Archive`](crate::Archive) is being written. A query sees every record appended before it started.
 /// Clones are cheap.
 #[derive(Debug, Clone)]
@@ -19,7 +22,13 @@ pub struct ArchiveReader {
 impl ArchiveReader {
     /// Reads one page. If the page needs a damaged record, the error names the file.
     pub fn page(&self, query: &RecordQuery) -> Result<RecordPage, Damage> {
-        self.read(|view| page::page(&self.shared, view, query))
+        self.read(|view| page::page(&self.shared, view, query, usize::MAX, |_| true))
+    }
+
+    /// Like [`page`](Self::page), but it copies only the records whose bodies pass `keep`, and may end early. It always has the
+    /// record at which it has ended. `keep` runs under a lock, so it must not read the archive.
+    pub fn sifted_page(&self, query: &RecordQuery, keep: impl Fn(&[u8]) -> bool) -> Result<RecordPage, Damage> {
+        self.read(|view| page::page(&self.shared, view, query, SIFTED_BYTES_MAX, &keep))
     }
 
     pub fn get(&self, owner: u64, index: u64, part: u32) -> Result<Option<Record>, Damage> {

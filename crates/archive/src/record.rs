@@ -129,10 +129,12 @@ fn sum(head: &[u8; HEAD_BYTES], segment: u64, offset: u64) -> u32 {
     sum.finalize()
 }
 
+#[inline]
 pub fn word(bytes: &[u8], at: usize) -> u32 {
     u32::from_le_bytes([bytes[at], bytes[at + 1], bytes[at + 2], bytes[at + 3]])
 }
 
+#[inline]
 pub fn long(bytes: &[u8], at: usize) -> u64 {
     u64::from(word(bytes, at)) | u64::from(word(bytes, at + 4)) << 32
 }

@@ -192,7 +192,7 @@ impl Archive {
             let file = names::unfinished(&names::path(&self.dir, first, names::SEGMENT));
             // If the removal fails too, the next start repeats it.
             write_segment(&file, first, &plan.records).inspect_err(|_| drop(disk::remove(&file)))?;
-            self.put(&file, &Live::of_whole(&file, first)?)?;
+            self.put(&file, &Live::of_whole(&file, first, self.shared.party_names)?)?;
         }
 
         // A segment without any intact record may lie outside the new one.

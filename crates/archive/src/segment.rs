@@ -1,12 +1,14 @@
 //! Lookups and reads within one segment.
 
+use std::borrow::Cow;
 use std::io;
+use std::ops::{ControlFlow, Range};
 use std::path::PathBuf;
 use std::sync::RwLock;
 
 use crate::damage::Damage;
 use crate::disk::{BLOCK_BYTES, File};
-use crate::index::live::Live;
+use crate::index::live::{Live, LiveEntry};
 use crate::index::stored::Stored;
 use crate::index::{IndexEntry, OwnerEntries, SegmentSummary};
 use crate::record::{HEAD_BYTES, RecordHeader};
@@ -16,8 +18,8 @@ use crate::{Position, Record, RecordQuery, SegmentInfo, names};
 /// How many bytes of a record's body are read together with its header. Most messages fit, and so need only one read.
 const FIRST_READ_BYTES: usize = 1024;
 
-/// How many records share one read, which then has about 128 KiB at most.
-const NEIGHBOURS_MAX: usize = 32;
+/// Records share a read only if they begin in the same stretch of this many bytes. A larger read saves nothing more.
+const SHARED_READ_BYTES: u32 = 64 * 1024;
 
 const NOT_AS_INDEXED: &str = "the record at this offset does not match the index";
 
@@ -45,6 +47,23 @@ pub struct Selected {
     pub entries: Vec<IndexEntry>,
     /// How many records the queried room or account has in this segment, matching or not.
     pub run: u32,
+}
+
+/// A verified record. Its body stays in the buffer of the read if it fits, because a search drops most records.
+pub struct RecordRef<'a> {
+    head: RecordHeader,
+    body: Cow<'a, [u8]>,
+}
+
+impl RecordRef<'_> {
+    /// Empty if the record is wiped.
+    pub fn body(&self) -> &[u8] {
+        if self.head.wiped { &[] } else { &self.body }
+    }
+
+    pub fn into_record(self) -> Record {
+        self.head.with(self.body.into_owned())
+    }
 }
 
 impl ArchiveSegment {
@@ -89,9 +108,9 @@ impl ArchiveSegment {
         matches!(self.index, Index::Live(_))
     }
 
-    pub fn add(&self, offset: u64, head: &RecordHeader, head_bytes: &[u8; HEAD_BYTES]) {
+    pub fn add(&self, offset: u64, head: &RecordHeader, head_bytes: &[u8; HEAD_BYTES], body: &[u8]) {
         if let Index::Live(live) = &self.index {
-            writing(live).add(offset, head, head_bytes);
+            writing(live).add(offset, head, head_bytes, body);
         }
     }
 
@@ -135,16 +154,21 @@ impl ArchiveSegment {
     /// The first `max` index entries that match the query. They are newest first if `query.backwards` is set.
     pub fn select(&self, query: &RecordQuery, max: usize) -> io::Result<Selected> {
         self.with_run(query.owner, |run| {
-            let from = run.count_while(&|entry| query.after.is_some_and(|after| entry.position() <= after))?;
-            let to = run.count_while(&|entry| query.before.is_none_or(|before| entry.position() < before))?;
+            let mut places = places_within(run, query)?;
+            if query.party.is_none() {
+                let count = places.len().min(max) as u32;
+                let start = if query.backwards { places.end - count } else { places.start };
+                run.read_ahead(start..start + count)?;
+            }
+
             let mut selected = Selected { entries: Vec::new(), run: run.length() };
-            for step in 0..to.saturating_sub(from) {
-                if selected.entries.len() >= max {
-                    break;
-                }
-                let at = if query.backwards { to - 1 - step } else { from + step };
+            while selected.entries.len() < max
+                && let Some(at) = run.take_next(&mut places, query.party, query.backwards)?
+            {
                 let entry = run.entry(at)?;
-                selected.entries.extend(query.has_time(entry.time_ms).then_some(entry));
+                if query.has_time(entry.time_ms) {
+                    selected.entries.push(entry);
+                }
             }
             Ok(selected)
         })
@@ -163,7 +187,7 @@ impl ArchiveSegment {
             Index::Live(live) => read(&mut reading(live).owners.get(&owner).map(Vec::as_slice).unwrap_or_default()),
             Index::Stored(stored) => match stored.run(owner)? {
                 Some(mut run) => read(&mut run),
-                None => read(&mut <&[IndexEntry]>::default()),
+                None => read(&mut <&[LiveEntry]>::default()),
             },
             Index::Lost { damage, .. } => Err(damage.clone().into()),
         }
@@ -188,47 +212,71 @@ impl ArchiveSegment {
     /// Reads and verifies the record that an index entry points to.
     pub fn read(&self, file: &File, owner: u64, entry: &IndexEntry) -> io::Result<Record> {
         let start = file.read(u64::from(entry.offset), HEAD_BYTES + FIRST_READ_BYTES)?;
-        self.complete(file, owner, entry, &start)
+        self.complete(file, owner, entry, &start).map(RecordRef::into_record)
     }
 
-    /// The same for several entries, in the order of the file. Neighbours share one read.
-    pub fn read_all(&self, file: &File, owner: u64, entries: &[IndexEntry]) -> io::Result<Vec<Record>> {
-        let mut records = Vec::with_capacity(entries.len());
+    /// Visits the records of `entries` until `visit` breaks. The entries are in the order of the file, or in the reverse.
+    /// Neighbours share one read.
+    pub fn visit(
+        &self,
+        owner: u64,
+        entries: &[IndexEntry],
+        mut visit: impl FnMut(RecordRef) -> ControlFlow<()>,
+    ) -> io::Result<ControlFlow<()>> {
+        let file = File::open(&self.path)?;
 
-        for neighbours in entries.chunk_by(are_neighbours).flat_map(|run| run.chunks(NEIGHBOURS_MAX)) {
-            let first = neighbours[0].offset;
-            let span = neighbours[neighbours.len() - 1].offset - first;
-            let bytes = file.read(u64::from(first), span as usize + HEAD_BYTES + FIRST_READ_BYTES)?;
+        for neighbours in entries.chunk_by(are_neighbours) {
+            let (one_end, other_end) = (neighbours[0].offset, neighbours[neighbours.len() - 1].offset);
+            let first = one_end.min(other_end);
+            let bytes = file.read(u64::from(first), one_end.abs_diff(other_end) as usize + HEAD_BYTES + FIRST_READ_BYTES)?;
 
             for entry in neighbours {
-                let start = bytes.get((entry.offset - first) as usize..).unwrap_or_default();
-                records.push(self.complete(file, owner, entry, start)?);
+                let start = bytes.get(entry.offset.wrapping_sub(first) as usize..).unwrap_or_default();
+                if visit(self.complete(&file, owner, entry, start)?).is_break() {
+                    return Ok(ControlFlow::Break(()));
+                }
             }
         }
-        Ok(records)
+        Ok(ControlFlow::Continue(()))
     }
 
     /// `start` has bytes of the file from the entry's offset on. Reads the rest of the record, and verifies it.
-    fn complete(&self, file: &File, owner: u64, entry: &IndexEntry, start: &[u8]) -> io::Result<Record> {
+    #[inline]
+    fn complete<'a>(&self, file: &File, owner: u64, entry: &IndexEntry, start: &'a [u8]) -> io::Result<RecordRef<'a>> {
         let offset = u64::from(entry.offset);
         let damage = |what: &str| Damage::new(&self.path, offset, what);
         let head = RecordHeader::read(start, self.first, offset).map_err(damage)?;
 
         let length = head.length as usize;
-        let mut body = start[HEAD_BYTES..start.len().min(HEAD_BYTES + length)].to_vec();
+        let mut body = Cow::Borrowed(&start[HEAD_BYTES..start.len().min(HEAD_BYTES + length)]);
         if length > body.len() {
-            body.extend(file.read(offset + (HEAD_BYTES + body.len()) as u64, length - body.len())?);
+            let rest = file.read(offset + (HEAD_BYTES + body.len()) as u64, length - body.len())?;
+            body.to_mut().extend(rest);
         }
 
         head.check(&body).map_err(damage)?;
         if (head.owner, head.position()) != (owner, entry.position()) {
             return Err(damage(NOT_AS_INDEXED).into());
         }
-        Ok(head.with(body))
+        Ok(RecordRef { head, body })
     }
+}
+
+/// The entries of `run` between the query's `after` and `before`.
+fn places_within(run: &mut dyn OwnerEntries, query: &RecordQuery) -> io::Result<Range<u32>> {
+    let start = match query.after {
+        Some(after) => run.count_while(&|entry| entry.position() <= after)?,
+        None => 0,
+    };
+    let end = match query.before {
+        Some(before) => run.count_while(&|entry| entry.position() < before)?,
+        None => run.length(),
+    };
+    Ok(start..end.max(start))
 }
 
 /// No whole block lies between neighbours. So their common read meets no bad block that their own reads would miss.
 fn are_neighbours(one: &IndexEntry, next: &IndexEntry) -> bool {
-    next.offset.checked_sub(one.offset).is_some_and(|distance| u64::from(distance) <= BLOCK_BYTES)
+    let is_near = u64::from(one.offset.abs_diff(next.offset)) <= BLOCK_BYTES;
+    is_near && one.offset / SHARED_READ_BYTES == next.offset / SHARED_READ_BYTES
 }

@@ -9,10 +9,12 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGua
 use crate::damage::Damage;
 use crate::gap::Missing;
 use crate::names;
+use crate::party::PartyNames;
 use crate::segment::ArchiveSegment;
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct SharedArchive {
+    pub party_names: PartyNames,
     /// Guards the segment files. Queries take the read lock. The writer takes the write lock to overwrite or remove data, but not
     /// to append.
     pub files: RwLock<()>,
@@ -109,6 +111,19 @@ impl SegmentsSnapshot {
 }
 
 impl SharedArchive {
+    pub fn new(party_names: PartyNames) -> Self {
+        Self {
+            party_names,
+            files: RwLock::default(),
+            view: RwLock::default(),
+            damaged: Mutex::default(),
+            missing: RwLock::default(),
+            floor: AtomicU64::default(),
+            uncompared: AtomicU64::default(),
+            last_found: AtomicU64::default(),
+        }
+    }
+
     pub fn view(&self) -> Arc<SegmentsSnapshot> {
         Arc::clone(&reading(&self.view))
     }

@@ -4,6 +4,7 @@ mod floor;
 mod imported;
 mod merging;
 mod model;
+mod parties;
 pub mod power;
 mod replicas;
 mod space;
@@ -15,7 +16,7 @@ use tempfile::TempDir;
 
 use crate::archive::DAY_MS;
 use crate::{
-    Archive, Checked, Damage, Loss, Merge, MergeError, Record, RecordPage, RecordQuery, SegmentCopy, SegmentInfo, names,
+    Archive, Checked, Damage, Loss, Merge, MergeError, Party, Record, RecordPage, RecordQuery, SegmentCopy, SegmentInfo, names,
 };
 
 /// Some five records.
@@ -26,8 +27,19 @@ fn temp_dir() -> TempDir {
     tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap()
 }
 
+impl Archive {
+    fn open_with(dir: &Path, segment_bytes_max: u64) -> io::Result<Self> {
+        Self::open_sized(dir, segment_bytes_max, party_names)
+    }
+}
+
 fn open(dir: &Path) -> Archive {
     Archive::open_with(dir, SEGMENT_BYTES).unwrap()
+}
+
+/// The first and the last byte of a body stand for its parties.
+fn party_names(_owner: u64, body: &[u8]) -> Option<[&[u8]; 2]> {
+    Some([body.get(..1)?, &body[body.len() - 1..]])
 }
 
 /// Every third entry has two records. Two owners take turns, a third one speaks seldom.
@@ -357,7 +369,7 @@ fn neighbours_in_a_segment_share_reads() {
 
     // The second half of the room's records lies behind a long record of another room. Its last one needs a further read.
     let first_half = Vec::from_iter((1..=20).map(|index| sized(index, 1, 300)));
-    let second_half = Vec::from_iter((22..=41).map(|index| sized(index, 1, if index < 41 { 3000 } else { 9000 })));
+    let second_half = Vec::from_iter((22..=41).map(|index| sized(index, 1, if index < 41 { 2000 } else { 9000 })));
     feed(&mut archive, &first_half);
     feed(&mut archive, &[sized(21, 2, 5000)]);
     feed(&mut archive, &second_half);

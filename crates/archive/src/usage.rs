@@ -9,6 +9,7 @@ use crate::disk::allocated;
 use crate::index::live::Live;
 use crate::index::stored::Stored;
 use crate::names;
+use crate::party::no_names;
 use crate::reader::ArchiveReader;
 use crate::segment::ArchiveSegment;
 
@@ -76,8 +77,8 @@ pub fn usage_by_owner(dir: &Path) -> io::Result<BTreeMap<u64, OwnerUsage>> {
 fn offsets(dir: &Path, first: u64) -> (Vec<(u32, u64)>, u64) {
     let stored = Stored::open(&names::path(dir, first, names::INDEX));
     stored.and_then(|stored| Ok((stored.offsets()?, stored.summary.bytes))).unwrap_or_else(|_| {
-        let (live, _) = Live::scan(&names::path(dir, first, names::SEGMENT), first);
-        let offsets = live.owners.iter().flat_map(|(owner, entries)| entries.iter().map(|entry| (entry.offset, *owner)));
+        let (live, _) = Live::scan(&names::path(dir, first, names::SEGMENT), first, no_names);
+        let offsets = live.owners.iter().flat_map(|(owner, entries)| entries.iter().map(|live| (live.entry.offset, *owner)));
         (offsets.collect(), live.bytes())
     })
 }

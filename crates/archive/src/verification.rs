@@ -40,7 +40,7 @@ impl ArchiveReader {
         let expected = segment.summary().filter(|_| self.shared.damage_of(&segment.path).is_none())?;
         let end = if segment.is_open() { expected.bytes } else { u64::MAX };
         let scan = Scan::new(&segment.path, segment.first).ok()?.upto(end);
-        Some(SegmentCheck { segment, expected, scan, live: Live::new() })
+        Some(SegmentCheck { segment, expected, scan, live: Live::new(self.shared.party_names) })
     }
 }
 
@@ -61,8 +61,8 @@ impl SegmentCheck {
 }
 
 impl Archive {
-    /// Reads every byte of a segment and of its index, and rebuilds a corrupt index. Afterwards, [`damaged`](Self::damaged) lists
-    /// the segment only if it is corrupt.
+    /// Reads every byte of a segment and of its index, and rebuilds a corrupt or outdated index. Afterwards,
+    /// [`damaged`](Self::damaged) lists the segment only if it is corrupt.
     pub fn verify(&mut self, name: &str) -> Result<(), Damage> {
         let view = self.shared.view();
         let segment = view.by_name(name).ok_or_else(|| Damage::new(&self.dir, 0, format!("segment {name:?} does not exist")))?;
@@ -75,7 +75,7 @@ impl Archive {
     }
 
     fn check(&mut self, segment: &ArchiveSegment) -> io::Result<()> {
-        let mut live = Live::new();
+        let mut live = Live::new(self.shared.party_names);
         read_strictly(segment, &mut Scan::new(&segment.path, segment.first)?, &mut live, u64::MAX)?;
         if let Some(known) = segment.summary().filter(|known| *known != live.summary()) {
             if live.bytes() < known.bytes {
@@ -84,7 +84,10 @@ impl Archive {
             return Err(Damage::new(&segment.path, 0, "the records do not match what was written").into());
         }
         match &segment.index {
-            Index::Stored(stored) if !stored.is_of(&live) => self.shared.mend(segment.first),
+            Index::Stored(stored) if !stored.is_of(&live) => {
+                let _files = writing(&self.shared.files);
+                self.shared.replace_index(segment, &live)
+            }
             // The segment was marked as damaged but now verifies, so its file was replaced. Reload the archive.
             Index::Lost { .. } => {
                 self.sync()?;
@@ -111,7 +114,7 @@ fn read_strictly(segment: &ArchiveSegment, scan: &mut Scan, live: &mut Live, end
         if record.head.wiped && record.head.owner != NOBODY && !is_zero(&record.body) {
             return Err(Damage::new(&segment.path, record.offset, "a wiped body is not empty").into());
         }
-        live.add(record.offset, &record.head, &record.head_bytes);
+        live.add(record.offset, &record.head, &record.head_bytes, &record.body);
     }
     Ok(())
 }

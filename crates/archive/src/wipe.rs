@@ -9,11 +9,12 @@ use crate::archive::Archive;
 use crate::damage::Damage;
 use crate::disk::{File, is_zero};
 use crate::filler::Runs;
-use crate::index::IndexEntry;
+use crate::index::stored::Stored;
+use crate::index::{IndexEntry, OwnerRange};
 use crate::record::{HEAD_BYTES, WIPED, WIPED_AT};
-use crate::segment::ArchiveSegment;
+use crate::segment::{ArchiveSegment, Index};
 use crate::shared::writing;
-use crate::{ArchiveReader, Position, Record, RecordQuery, page};
+use crate::{ArchiveReader, Position, Record, RecordQuery, names, page};
 
 /// How many records one call of `wipe_slice` handles. A call takes a few milliseconds.
 const SLICE_RECORDS: usize = 2048;
@@ -41,6 +42,14 @@ pub struct OwnerWipe {
     wiped: u64,
 }
 
+/// The records to wipe in one segment.
+struct Located {
+    segment: Arc<ArchiveSegment>,
+    entries: Vec<IndexEntry>,
+    /// The same records, with their owners.
+    ranges: Vec<OwnerRange>,
+}
+
 impl Archive {
     /// Overwrites a record's body with zeros, and syncs. Returns false if there is no such record.
     ///
@@ -52,14 +61,21 @@ impl Archive {
     /// Like `wipe`, for many records given as `(owner, index, part)`. It syncs per segment, not per record. Returns how many of
     /// the records exist.
     pub fn wipe_all(&mut self, records: &[(u64, u64, u32)]) -> io::Result<usize> {
-        let mut found: BTreeMap<u64, (Arc<ArchiveSegment>, Vec<IndexEntry>)> = BTreeMap::new();
-        for (owner, index, part) in records {
-            if let Some((segment, entry)) = self.reader().read(|view| page::locate(view, *owner, (*index, *part)))? {
-                found.entry(segment.first).or_insert_with(|| (segment, Vec::new())).1.push(entry);
-            }
+        let mut found: BTreeMap<u64, Located> = BTreeMap::new();
+        for &(owner, index, part) in records {
+            let position = (index, part);
+            let Some((segment, entry)) = self.reader().read(|view| page::locate(view, owner, position))? else { continue };
+
+            let located = found.entry(segment.first).or_insert(Located { segment, entries: Vec::new(), ranges: Vec::new() });
+            located.entries.push(entry);
+            located.ranges.push(OwnerRange { owner, positions: position..=position });
         }
-        found.values().try_for_each(|(segment, entries)| self.wipe_in(segment, entries))?;
-        Ok(found.values().map(|(_, entries)| entries.len()).sum())
+
+        for Located { segment, entries, ranges } in found.values() {
+            self.wipe_in(segment, entries)?;
+            self.erase_parties(segment.first, ranges)?;
+        }
+        Ok(found.values().map(|located| located.entries.len()).sum())
     }
 
     /// Wipes all records of `owner` (a room or account), and frees their space. `within` must cover their log indexes. Some
@@ -110,7 +126,14 @@ impl Archive {
                 }
                 return Ok(false);
             }
-            (Some(segment), _) => self.passing_damage(self.wipe_in(segment, &entries))?,
+            (Some(segment), _) => {
+                self.passing_damage(self.wipe_in(segment, &entries))?;
+
+                if let (Some(oldest), Some(newest)) = (entries.first(), entries.last()) {
+                    let positions = oldest.position()..=newest.position();
+                    self.erase_parties(first, &[OwnerRange { owner: wipe.owner, positions }])?;
+                }
+            }
             (None, _) => {}
         }
         wipe.wiped += entries.len() as u64;
@@ -172,6 +195,39 @@ impl Archive {
         // damage.
         self.overwrite(&file, &bodies, |body| file.write(&WIPED, body.offset - HEAD_BYTES as u64 + WIPED_AT))?;
         self.overwrite(&file, &bodies, |body| file.zero(body.offset, body.length))
+    }
+
+    /// Erases the parties of wiped records from the index of the segment that begins at `first`. This must follow the wipe: a
+    /// query may rebuild the index at any time, and would bring back the parties of intact records.
+    fn erase_parties(&self, first: u64, records: &[OwnerRange]) -> io::Result<()> {
+        match self.overwrite_parties(first, records) {
+            Ok(changed) => changed.map_or(Ok(()), |file| file.sync()),
+            Err(error) => {
+                Damage::lasting(error)?;
+                self.passing_damage(self.shared.mend(first))
+            }
+        }
+    }
+
+    /// Returns the index file if it has changed.
+    fn overwrite_parties(&self, first: u64, records: &[OwnerRange]) -> io::Result<Option<File>> {
+        let _files = writing(&self.shared.files);
+        let view = self.shared.view();
+        let Some(segment) = view.by_first(first) else { return Ok(None) };
+
+        match &segment.index {
+            Index::Stored(stored) => stored.erase_parties(records),
+            Index::Live(live) => {
+                records.iter().try_for_each(|records| writing(live).erase_parties(records))?;
+
+                // The open segment has an index file too, if a start has opened it again after it had closed.
+                match Stored::open(&segment.path.with_extension(names::INDEX)) {
+                    Ok(stored) => stored.erase_parties(records),
+                    Err(error) => Damage::lasting(error).map(|_| None),
+                }
+            }
+            Index::Lost { .. } => Ok(None),
+        }
     }
 
     fn overwrite(&self, file: &File, bodies: &[Body], write: impl Fn(&Body) -> io::Result<()>) -> io::Result<()> {

@@ -10,15 +10,17 @@ mod with_history;
 use std::sync::Arc;
 
 pub use conclave_xmpp::archive::joined::{live_part, older_part};
-use conclave_xmpp::archive::{self, ArchiveQuery, ScannedMessage};
+use conclave_xmpp::archive::{self, ArchiveQuery, PartyName, ScannedMessage};
 pub use conclave_xmpp::archive::{
     ArchiveRequest, Extent, InMemory, Joined, MessagePage, MessageSource, PagePosition, Retention, Selection, Wanted,
 };
 use conclave_xmpp::content::classify;
 use conclave_xmpp::{BareJid, Element, Encoded, Iq, Jid, Timestamp, ns};
 
+use crate::affiliation::Affiliation;
 use crate::moving;
 use crate::render::occupant_id;
+use crate::role::Role;
 pub use crate::stanza_id::place_of;
 use crate::trimming::PartEnds;
 pub use feed_only::{both_archives, feed_only_archive, room_archive, whole_archive};
@@ -27,7 +29,7 @@ pub use revisions::{LookedUp, Lookup, Revision, look_up};
 pub use search::{MessageSearch, SearchPage};
 use with_history::WithHistory;
 
-/// The maximum number of messages to scan in one search, for example when filtering by sender. Scanning 10,000 takes some tens of
+/// The maximum number of messages to scan in one search, for example when filtering by kind. Scanning 10,000 takes some tens of
 /// milliseconds.
 const LOOKED_AT_MAX: usize = 10_000;
 
@@ -115,9 +117,15 @@ impl ArchiveQuery for Query {
             && selection.contains.as_deref().is_none_or(|text| archive::contains_phrase(&kept.message.content, text))
     }
 
-    fn stored_name(&self, selection: &Selection) -> Option<String> {
+    fn party(&self, selection: &Selection) -> Option<PartyName> {
         let with = wanted_sender(self, selection)?;
-        if with.to_bare() == self.room { with.resource().map(str::to_owned) } else { with.local().map(|name| format!("{name}@")) }
+        if with.to_bare() == self.room {
+            return Some(PartyName::Nick(with.resource()?.to_owned()));
+        }
+
+        // The cursor of an empty page names the last record that was read. With the index, that would reveal its hidden sender.
+        let local = with.local().filter(|_| self.sees_jids)?;
+        Some(PartyName::LocalPart(local.to_owned()))
     }
 
     fn hides(&self, index: u64, message: &ScannedMessage) -> bool {
@@ -190,6 +198,11 @@ fn write_message(query: &Query, kept: &ArchivedMessage, out: &mut String) {
 }
 
 impl Sender {
+    /// A sender of whom only the account is known. The room has not shown its JID.
+    pub fn of_account(jid: BareJid) -> Sender {
+        Sender { jid, session: None, affiliation: Affiliation::None, role: Role::None, shown: false }
+    }
+
     /// The `<x/>` element with the sender's real JID, as in the presences of a non-anonymous room.
     fn to_element(&self) -> Element {
         let item = Element::new("item", ns::MUC_USER)

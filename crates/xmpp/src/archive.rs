@@ -2,6 +2,7 @@
 //! reads messages from a [`MessageSource`].
 
 mod account_message;
+mod batches;
 pub mod file_retractions;
 mod folding;
 pub mod joined;
@@ -25,7 +26,7 @@ use page::Found;
 pub use request::{ArchiveRequest, InvalidQuery, PagePosition, SEARCH_FIELD, SEARCH_FIELDS, Selection, form, search_offer};
 pub use scanned::ScannedMessage;
 pub use search::{Words, contains_phrase};
-pub use sieve::Sieve;
+pub use sieve::{PartyName, Sieve};
 pub use source::{Extent, InMemory, MessagePage, MessageSource, Retention, Wanted, scan};
 
 /// Every stanza id begins with its log index, in this many hexadecimal digits.
@@ -63,9 +64,9 @@ pub trait ArchiveQuery {
     fn filters(&self, selection: &Selection) -> bool;
     /// Whether a message passes the filters `with`, `words` and `contains`.
     fn matches(&self, selection: &Selection, record: &Self::Record) -> bool;
-    /// A text that the stored record of each message has which passes the filter `with`.
-    fn stored_name(&self, selection: &Selection) -> Option<String> {
-        selection.with.as_ref()?.local().map(|name| format!("{name}@"))
+    /// A nick or a local part that each message has which passes the filter `with`. An archive's index knows these names.
+    fn party(&self, selection: &Selection) -> Option<PartyName> {
+        Some(PartyName::LocalPart(selection.with.as_ref()?.local()?.to_owned()))
     }
     /// Whether no query may return the message at this log index. Such messages are rare, so each just leaves its page shorter.
     fn hides(&self, _index: u64, _message: &ScannedMessage) -> bool {

@@ -5,24 +5,31 @@
 //! magic 8 | version u32 | checksum u32 | summary | hash of the record headers 32
 //! for each owner, ascending:   owner u64 | its first entry u32 | its entries u32 | checksum u32
 //! for each record, by owner:   index u64 | time u64 | part u32 | offset u32 | checksum u32
+//! for each 1024 of those:      their parties, each 2 × u16 | checksum u32
 //! ```
 //! Each row has its own checksum, so that a query can verify just the rows that it reads. A row's checksum is seeded with the
 //! header's checksum and the row's number.
 
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use super::filter::OwnerFilter;
 use super::live::Live;
-use super::{IndexEntry, OwnerEntries, SegmentSummary};
+use super::party_column::{PartyBlock, PartyColumn};
+use super::{IndexEntry, OwnerEntries, OwnerRange, SegmentSummary};
 use crate::damage::Damage;
 use crate::disk::{self, File};
+use crate::party::Parties;
 use crate::record::{long, word};
 
 const MAGIC: &[u8; 8] = b"archidx\n";
 
-/// The version of the index format. An index file of another version is rebuilt.
-const VERSION: u32 = 1;
+/// The version of the index format. An index file of an unknown version is rebuilt.
+const VERSION: u32 = 2;
+
+/// The format that ends before the parties. It stays in use until a scrub rebuilds it, so a start reads no segment for it.
+const VERSION_WITHOUT_PARTIES: u32 = 1;
 
 const HEADER_BYTES: usize = 104;
 const OWNER_BYTES: usize = 20;
@@ -30,6 +37,9 @@ const ENTRY_BYTES: usize = 28;
 
 /// How many bytes of the index a query reads at once. This covers the rows for one page of results.
 const WINDOW_BYTES: usize = 4096;
+
+/// The most entries that a query reads ahead. This bounds its buffer to 224 KiB.
+const READ_AHEAD_ENTRIES_MAX: usize = 8192;
 
 #[derive(Debug, Clone)]
 pub struct Stored {
@@ -39,6 +49,7 @@ pub struct Stored {
     filter: OwnerFilter,
     /// The header's checksum, which seeds the checksum of each row.
     seed: u32,
+    has_parties: bool,
 }
 
 impl Stored {
@@ -59,32 +70,44 @@ impl Stored {
 
     fn of(path: &Path, live: &Live) -> (Self, Vec<u8>) {
         let filter = OwnerFilter::of(live.owners.keys().copied());
-        let stored = Self { path: path.to_owned(), summary: live.summary(), owners: live.owners.len() as u32, filter, seed: 0 };
+        let owners = live.owners.len() as u32;
+        let mut stored = Self { path: path.to_owned(), summary: live.summary(), owners, filter, seed: 0, has_parties: true };
         let (mut bytes, seed) = stored.header();
+        stored.seed = seed;
+
         let mut first = 0_u32;
         for (number, (owner, entries)) in (0..).zip(&live.owners) {
             let count = entries.len() as u32;
             push_row(&mut bytes, seed, number, &[&owner.to_le_bytes(), &first.to_le_bytes(), &count.to_le_bytes()]);
             first += count;
         }
-        for (number, entry) in (u64::from(stored.owners)..).zip(live.owners.values().flatten()) {
-            let IndexEntry { index, time_ms, part, offset } = entry;
+        for (number, live_entry) in (u64::from(stored.owners)..).zip(live.owners.values().flatten()) {
+            let IndexEntry { index, time_ms, part, offset } = live_entry.entry;
             let fields: [&[u8]; 4] = [&index.to_le_bytes(), &time_ms.to_le_bytes(), &part.to_le_bytes(), &offset.to_le_bytes()];
             push_row(&mut bytes, seed, number, &fields);
         }
 
+        let parties = Vec::from_iter(live.owners.values().flatten().map(|entry| entry.parties.0));
+        bytes.extend(stored.party_column().encode(&parties));
+
         debug_assert_eq!(first, stored.summary.records, "each record has one owner");
-        debug_assert_eq!(bytes.len() as u64, stored.entry_offset(first), "a reader computes the length from the header");
-        (Self { seed, ..stored }, bytes)
+        debug_assert_eq!(bytes.len() as u64, stored.file_bytes(), "a reader computes the length from the header");
+        (stored, bytes)
     }
 
     pub fn open(path: &Path) -> io::Result<Self> {
         let file = File::open(path)?;
         let bytes = file.read(0, HEADER_BYTES)?;
         let bad = |what: &str| Err(Damage::new(path, 0, what).into());
-        if bytes.len() < HEADER_BYTES || bytes[..8] != *MAGIC || word(&bytes, 8) != VERSION || word(&bytes, 12) != seed(&bytes) {
+        if bytes.len() < HEADER_BYTES || bytes[..8] != *MAGIC || word(&bytes, 12) != seed(&bytes) {
             return bad("invalid index header");
         }
+        let has_parties = match word(&bytes, 8) {
+            VERSION => true,
+            VERSION_WITHOUT_PARTIES => false,
+            _ => return bad("unknown format version in the index header"),
+        };
+
         let summary = SegmentSummary {
             first: (long(&bytes, 16), word(&bytes, 24)),
             last: (long(&bytes, 28), word(&bytes, 36)),
@@ -95,8 +118,9 @@ impl Stored {
             hash: std::array::from_fn(|at| bytes[72 + at]),
         };
         let filter = OwnerFilter::default();
-        let stored = Self { path: path.to_owned(), summary, owners: word(&bytes, 68), filter, seed: word(&bytes, 12) };
-        if file.length()? != stored.entry_offset(stored.summary.records) {
+        let stored =
+            Self { path: path.to_owned(), summary, owners: word(&bytes, 68), filter, seed: word(&bytes, 12), has_parties };
+        if file.length()? != stored.file_bytes() {
             return bad("the file length does not match its header");
         }
         Ok(stored)
@@ -114,7 +138,7 @@ impl Stored {
 
     fn header(&self) -> (Vec<u8>, u32) {
         let SegmentSummary { first, last, oldest_ms, newest_ms, bytes: length, records, hash } = &self.summary;
-        let mut bytes = Vec::with_capacity(self.entry_offset(*records) as usize);
+        let mut bytes = Vec::with_capacity(self.file_bytes() as usize);
         bytes.extend_from_slice(MAGIC);
         bytes.extend_from_slice(&VERSION.to_le_bytes());
         bytes.extend_from_slice(&[0; 4]);
@@ -134,6 +158,31 @@ impl Stored {
         (HEADER_BYTES + self.owners as usize * OWNER_BYTES + at as usize * ENTRY_BYTES) as u64
     }
 
+    fn party_column(&self) -> PartyColumn {
+        let records = self.summary.records;
+        PartyColumn { offset: self.entry_offset(records), records, seed: self.seed }
+    }
+
+    fn file_bytes(&self) -> u64 {
+        if self.has_parties { self.party_column().end() } else { self.entry_offset(self.summary.records) }
+    }
+
+    /// Overwrites the parties of these records. Returns the file if it has changed, and the caller syncs it.
+    pub fn erase_parties(&self, records: &[OwnerRange]) -> io::Result<Option<File>> {
+        if !self.has_parties {
+            return Ok(None);
+        }
+
+        let file = File::open_to_write(&self.path)?;
+        let mut has_changed = false;
+        for OwnerRange { owner, positions } in records {
+            let Some(mut run) = self.run(*owner)? else { continue };
+            let places = run.places_of(positions)?;
+            has_changed |= self.party_column().erase(&file, run.first + places.start..run.first + places.end)?;
+        }
+        Ok(has_changed.then_some(file))
+    }
+
     /// Each owner (a room or an account) that has records in the segment, with the number of its records.
     pub fn owners(&self) -> io::Result<Vec<(u64, u32)>> {
         let mut rows = Rows::open(self)?;
@@ -142,7 +191,7 @@ impl Stored {
 
     /// For each record: its offset in the segment, and its owner (a room or an account).
     pub fn offsets(&self) -> io::Result<Vec<(u32, u64)>> {
-        let mut all = StoredRun { rows: Rows::open(self)?, first: 0, count: self.summary.records };
+        let mut all = StoredRun::new(Rows::open(self)?, 0, self.summary.records);
         let owners = self.owners()?.into_iter().flat_map(|(owner, count)| std::iter::repeat_n(owner, count as usize));
         (0..self.summary.records).zip(owners).map(|(at, owner)| Ok((all.entry(at)?.offset, owner))).collect()
     }
@@ -161,7 +210,7 @@ impl Stored {
             match found.owner.cmp(&owner) {
                 std::cmp::Ordering::Less => low = middle + 1,
                 std::cmp::Ordering::Greater => high = middle,
-                std::cmp::Ordering::Equal => return Ok(Some(StoredRun { rows, first: found.first, count: found.count })),
+                std::cmp::Ordering::Equal => return Ok(Some(StoredRun::new(rows, found.first, found.count))),
             }
         }
         Ok(None)
@@ -172,6 +221,22 @@ pub struct StoredRun<'a> {
     rows: Rows<'a>,
     first: u32,
     count: u32,
+    /// The block that was read last.
+    block: PartyBlock,
+}
+
+impl<'a> StoredRun<'a> {
+    fn new(rows: Rows<'a>, first: u32, count: u32) -> Self {
+        Self { rows, first, count, block: PartyBlock::default() }
+    }
+
+    /// `at` counts the entries of all owners.
+    fn read_parties(&mut self, at: u32) -> io::Result<Parties> {
+        if self.rows.index.has_parties {
+            self.block = self.rows.index.party_column().read(&self.rows.file, at)?;
+        }
+        Ok(self.block.get(at).unwrap_or(Parties::UNKNOWN))
+    }
 }
 
 impl OwnerEntries for StoredRun<'_> {
@@ -186,6 +251,22 @@ impl OwnerEntries for StoredRun<'_> {
         let number = u64::from(self.rows.index.owners) + u64::from(at);
         let row = self.rows.row(self.rows.index.entry_offset(at), ENTRY_BYTES, number)?;
         Ok(IndexEntry { index: long(row, 0), time_ms: long(row, 8), part: word(row, 16), offset: word(row, 20) })
+    }
+
+    #[inline]
+    fn parties(&mut self, at: u32) -> io::Result<Parties> {
+        let at = self.first + at;
+        self.block.get(at).map_or_else(|| self.read_parties(at), Ok)
+    }
+
+    fn read_ahead(&mut self, places: Range<u32>) -> io::Result<()> {
+        let offset = self.rows.index.entry_offset(self.first + places.start);
+        let length = places.len().min(READ_AHEAD_ENTRIES_MAX) * ENTRY_BYTES;
+
+        if length > 0 && !self.rows.has(offset, length) {
+            self.rows.fetch(offset, length.max(WINDOW_BYTES))?;
+        }
+        Ok(())
     }
 }
 
@@ -219,13 +300,21 @@ impl<'a> Rows<'a> {
         Ok(owner)
     }
 
+    fn has(&self, offset: u64, length: usize) -> bool {
+        offset >= self.window_at && offset + length as u64 <= self.window_at + self.window.len() as u64
+    }
+
+    fn fetch(&mut self, offset: u64, length: usize) -> io::Result<()> {
+        self.window = self.file.read(offset, length)?;
+        self.window_at = offset;
+        Ok(())
+    }
+
     /// Reads a row of the index file, and verifies its checksum. Returns the row without the checksum.
     fn row(&mut self, offset: u64, length: usize, number: u64) -> io::Result<&[u8]> {
-        let end = offset + length as u64;
-        if offset < self.window_at || end > self.window_at + self.window.len() as u64 {
+        if !self.has(offset, length) {
             // Buffer the bytes both before and after the row, because queries page in both directions.
-            self.window_at = offset.saturating_sub(WINDOW_BYTES as u64 / 2);
-            self.window = self.file.read(self.window_at, WINDOW_BYTES)?;
+            self.fetch(offset.saturating_sub(WINDOW_BYTES as u64 / 2), WINDOW_BYTES)?;
         }
         let at = (offset - self.window_at) as usize;
         let row = self.window.get(at..at + length);
@@ -244,7 +333,7 @@ fn push_row(bytes: &mut Vec<u8>, seed: u32, number: u64, fields: &[&[u8]]) {
     bytes.extend_from_slice(&sum.to_le_bytes());
 }
 
-fn row_sum(seed: u32, number: u64, row: &[u8]) -> u32 {
+pub(super) fn row_sum(seed: u32, number: u64, row: &[u8]) -> u32 {
     let mut sum = crc32fast::Hasher::new_with_initial(seed);
     sum.update(&number.to_le_bytes());
     sum.update(row);

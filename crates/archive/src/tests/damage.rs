@@ -152,10 +152,9 @@ fn a_rebuilt_index_hides_no_cut_between_two_records() {
     let info = archive.segments()[1].clone();
     let cut = bounds(&segment_path(original.path(), &info))[2];
     let index = Path::new(&info.name).with_extension(names::INDEX);
-    let index_bytes = fs::read(original.path().join(&index)).unwrap().len();
 
     // Opening the archive reads the index's owners. Only a query reads its entries.
-    for (at, what) in [(110, "an owner"), (index_bytes - 1, "an entry")] {
+    for (at, what) in [(110, "an owner"), (170, "an entry")] {
         let dir = copy_dir(original.path());
         let path = segment_path(dir.path(), &info);
         fs::File::options().write(true).open(&path).unwrap().set_len(cut).unwrap();

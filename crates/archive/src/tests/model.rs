@@ -6,6 +6,9 @@ use conclave_preload::Dice;
 
 use super::*;
 
+/// So few bytes fill the bodies that each party has many records.
+const PARTIES: u8 = 6;
+
 /// The archive, and what it should have.
 struct Both {
     dir: TempDir,
@@ -42,7 +45,8 @@ impl Both {
         // Clocks of different homes differ.
         self.time_ms += dice.below(20_u64);
         let time_ms = self.time_ms - dice.below(30_u64);
-        let body = vec![dice.below(250_u8) + 1; dice.below(200)];
+        let mut body = vec![dice.below(PARTIES) + 1; dice.below(200)];
+        body.iter_mut().take(1).for_each(|first| *first = dice.below(PARTIES) + 1);
         let record =
             Record { index, part, time_ms, owner: 1 + dice.below(4_u64), kind: dice.below(9_u8), id_hash: dice.throw(), body };
         self.archive.append(&record).unwrap();
@@ -118,7 +122,8 @@ impl Both {
         let (after, before) = (position(3), position(3));
         let mut time = |odds: u32| (dice.below(odds) == 0).then(|| dice.below(self.time_ms + 50));
         let (start_ms, end_ms) = (time(5), time(5));
-        RecordQuery { owner, after, before, start_ms, end_ms, backwards: dice.below(2) == 0, max: dice.below(12) }
+        let party = (dice.below(2) == 0).then(|| Party::named(&[dice.below(PARTIES) + 1]));
+        RecordQuery { owner, after, before, start_ms, end_ms, party, backwards: dice.below(2) == 0, max: dice.below(12) }
     }
 }
 
@@ -126,7 +131,9 @@ impl Both {
 fn answer(own: &[Record], query: &RecordQuery) -> RecordPage {
     let fits = |record: &&Record| {
         let position = (record.index, record.part);
-        query.after.is_none_or(|after| position > after)
+        let has = |party| party_names(record.owner, &record.body).is_none_or(|names| names.map(Party::named).contains(&party));
+        query.party.is_none_or(has)
+            && query.after.is_none_or(|after| position > after)
             && query.before.is_none_or(|before| position < before)
             && query.start_ms.is_none_or(|start| record.time_ms >= start)
             && query.end_ms.is_none_or(|end| record.time_ms <= end)

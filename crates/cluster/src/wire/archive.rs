@@ -1,6 +1,7 @@
 //! Encodes and decodes the messages in the archives of rooms and accounts (`proto/archive.proto`).
 
 mod counted;
+mod sifted;
 
 use std::ops::RangeInclusive;
 
@@ -11,7 +12,8 @@ use conclave_xmpp::{BareJid, Encoded, FullJid, Jid, StanzaName};
 use prost::Message;
 
 use crate::wire::{Decoded, Undecodable, room};
-pub use counted::{CountedMessage, content_of_account, content_of_room};
+pub use counted::CountedMessage;
+pub use sifted::{content_of_account, content_of_room, party_names};
 
 #[allow(missing_docs)]
 mod proto {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use conclave_xmpp::Timestamp;
+use conclave_xmpp::archive::Sieve;
 
 use super::{ArchivedMessage, Extent, MessagePage, MessageSource, Retention, Wanted};
 
@@ -11,19 +12,38 @@ pub(super) struct WithHistory<'a, S> {
     pub history: &'a [ArchivedMessage],
 }
 
-impl<S: MessageSource<Record = ArchivedMessage>> MessageSource for WithHistory<'_, S> {
-    type Record = ArchivedMessage;
-    type Damage = S::Damage;
-
-    fn page(&self, wanted: &Wanted) -> Result<MessagePage<ArchivedMessage>, S::Damage> {
-        let page = self.archive.page(wanted)?;
+impl<S> WithHistory<'_, S> {
+    /// Adds the messages of the history in the range `wanted` to a page of the archive.
+    fn merge(&self, page: MessagePage<ArchivedMessage>, wanted: &Wanted) -> MessagePage<ArchivedMessage> {
         let recent = self.history.iter().filter(|kept| wanted.takes(*kept)).cloned();
 
         // The archive's copy of a message replaces that of the history.
         let by_index: BTreeMap<_, _> = recent.chain(page.messages).map(|kept| (kept.index, kept)).collect();
         let excess = by_index.len().saturating_sub(wanted.max);
         let messages = by_index.into_values().skip(if wanted.newest { excess } else { 0 }).take(wanted.max).collect();
-        Ok(MessagePage { messages, complete: page.complete && excess == 0 })
+        MessagePage { messages, complete: page.complete && excess == 0 }
+    }
+}
+
+impl<S: MessageSource<Record = ArchivedMessage>> MessageSource for WithHistory<'_, S> {
+    type Record = ArchivedMessage;
+    type Damage = S::Damage;
+
+    fn page(&self, wanted: &Wanted) -> Result<MessagePage<ArchivedMessage>, S::Damage> {
+        Ok(self.merge(self.archive.page(wanted)?, wanted))
+    }
+
+    fn sifted_page(&self, wanted: &Wanted, sieve: &Sieve) -> Result<MessagePage<ArchivedMessage>, S::Damage> {
+        let page = self.archive.sifted_page(wanted, sieve)?;
+
+        // The next page begins at the last message of this one, so the history must add nothing beyond the archive's end.
+        let mut read = *wanted;
+        if !page.complete && wanted.newest {
+            read.after = page.messages.first().map(|kept| kept.index).or(wanted.after);
+        } else if !page.complete {
+            read.before = page.messages.last().map(|kept| kept.index).or(wanted.before);
+        }
+        Ok(self.merge(page, &read))
     }
 
     fn at(&self, index: u64) -> Result<Option<ArchivedMessage>, S::Damage> {

@@ -105,7 +105,7 @@ fn history_of_sender(existing: &RoomState, selection: &Selection) -> Result<Vec<
     // The deletion of an account changes the occupant id of its name.
     let first_ids = jid.spellings().map(|spelling| existing.occupant_id_of(spelling.as_str()));
     let ids = Vec::from_iter(first_ids.chain([existing.occupant_id(&jid)]));
-    let sender = Sender { jid, session: None, affiliation: Affiliation::None, role: Role::None, shown: false };
+    let sender = Sender::of_account(jid);
     let kept = |message: &Arc<GroupchatMessage>| {
         let index = place_of(&message.stanza_id).filter(|_| existing.has_sealed(&message.stanza_id))?;
         Some(ArchivedMessage { archive: 0, index, message: message.clone(), sender: Some(sender.clone()) })

@@ -64,7 +64,7 @@ use names::Named;
 pub(crate) use names::{Owner, OwnerNames};
 use readers::Readers;
 pub use readers::Requester;
-pub(crate) use records::{Wipe, is_message, records_of};
+pub(crate) use records::{Wipe, is_message, open_archive, records_of};
 use source::{Account, Room, Source, Unreadable};
 pub use transfer::ArchivesServer;
 pub(crate) use wipe::repeat_wipes;

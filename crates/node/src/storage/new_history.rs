@@ -3,10 +3,9 @@
 
 use std::path::Path;
 
-use conclave_archive::Archive;
 use conclave_raft::{GroupId, Stopped};
 
-use super::archives::{archive_dir, records_of, repeat_wipes};
+use super::archives::{archive_dir, open_archive, records_of, repeat_wipes};
 use super::backup::name_of;
 use super::backup::replay::{self, Replayed, ReplayedShard};
 use crate::membership::raft_dir;
@@ -55,7 +54,7 @@ fn jump(dir: &Path, stopped: &Stopped, group: GroupId) -> Result<(), Box<dyn std
 
     // No start will replay these entries.
     if !archived.is_empty() {
-        let mut archive = Archive::open(&archive_dir(dir, shard.try_into()?))?;
+        let mut archive = open_archive(&archive_dir(dir, shard.try_into()?))?;
         archive.append_all(&records_of(&archived))?;
         repeat_wipes(&mut archive)?;
         archive.sync()?;

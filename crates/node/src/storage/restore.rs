@@ -198,7 +198,7 @@ fn append(archive: &mut Option<(GroupId, Archive)>, into: &Path, archived: &Arch
     if archive.as_ref().is_none_or(|(group, _)| *group != archived.group) {
         end(archive.take(), archived.group)?;
         let dir = into.join((archived.group.0 - 1).to_string());
-        *archive = Some((archived.group, Archive::open(&dir).map_err(failed("write", &dir))?));
+        *archive = Some((archived.group, archives::open_archive(&dir).map_err(failed("write", &dir))?));
     }
     let Some((_, archive)) = archive else { return Ok(()) };
     archived.records.iter().try_for_each(|record| archive.append(record)).map_err(failed("write", into))

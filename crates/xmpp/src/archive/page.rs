@@ -2,7 +2,9 @@
 
 use compact_str::CompactString;
 
+use super::batches::Batches;
 use super::later_edits::LaterEdits;
+use super::sieve::REJECTIONS_PER_SEARCH;
 use super::source::SCANNED_AT_ONCE;
 use super::{
     ArchiveQuery, ArchiveRecord, Joined, MessagePage, MessageSource, PagePosition, Placed, Selection, Sieve, Wanted, result, ties,
@@ -17,9 +19,6 @@ const PAGE_BYTES_MAX: usize = 256 * 1024;
 /// A search stops after scanning this many bytes of content. `SCANNED_MAX` limits only the number of messages, and long
 /// messages could keep the reading thread busy for seconds.
 const LOOKED_AT_BYTES_MAX: usize = 16 * 1024 * 1024;
-
-/// So many bytes that a [`Sieve`] has rejected take no longer than one that is searched.
-const REJECTED_BYTES_PER_BYTE: usize = 4;
 
 /// The maximum number of messages that one page scans for words. Few clients follow the cursor of an empty page.
 const SEARCHED_MAX: usize = 100_000;
@@ -54,7 +53,7 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
         }
     }
 
-    /// Reads a page. The archive has no index by sender, so a filter by sender must scan all senders' messages.
+    /// Reads a page. A filter may end it early, at the scan limit.
     pub fn read<S: MessageSource<Record = Q::Record>>(
         mut self,
         wanted: Wanted,
@@ -62,8 +61,13 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
     ) -> Result<Found<'a, Q>, S::Damage> {
         let (query, selection) = (self.query, self.selection);
         let max = if query.filters(selection) { self.scanned_max() } else { selection.max };
-        let (complete, reached) =
-            search(wanted, max, self.sieve(), source, |page| self.add_matches(page, wanted.newest, source))?;
+        let sieve = self.sieve();
+
+        // One more match than fits shows that the page is not the last.
+        let wanted = Wanted { max: selection.max.saturating_add(1), ..wanted };
+        let add = |batch: &[Placed<Q::Record>]| self.add_matches(batch, wanted.newest, sieve.is_some(), source);
+        let (complete, reached) = search(wanted, max, sieve.as_ref(), source, add)?;
+
         let count = source.count().filter(|_| selection.takes_all());
         Ok(Found { complete, reached, count, ..self })
     }
@@ -75,7 +79,8 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
         source: &Joined<S>,
     ) -> Result<Found<'a, Q>, S::Damage> {
         let mut count = 0;
-        let (is_all, _) = search(wanted, self.scanned_max(), self.sieve(), source, |page| {
+        let wanted = Wanted { max: SCANNED_AT_ONCE, ..wanted };
+        let (is_all, _) = search(wanted, self.scanned_max(), self.sieve().as_ref(), source, |page| {
             count += self.matches_among(page, wanted.newest, source)?.len() as u64;
             Ok(true)
         })?;
@@ -83,7 +88,7 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
     }
 
     fn sieve(&self) -> Option<Sieve> {
-        Sieve::new(self.query.stored_name(self.selection).as_deref(), &self.selection.words)
+        Sieve::new(self.query.party(self.selection), &self.selection.words)
     }
 
     fn scanned_max(&self) -> usize {
@@ -124,6 +129,7 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
         &mut self,
         messages: &[Placed<Q::Record>],
         is_backwards: bool,
+        is_sifted: bool,
         source: &Joined<S>,
     ) -> Result<bool, S::Damage> {
         let places = self.matches_among(messages, is_backwards, source)?;
@@ -131,8 +137,18 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
             return Ok(true);
         }
 
-        let stamps = ties::stamps(messages, source)?;
-        Ok(places.into_iter().all(|at| self.add(&messages[at], stamps[at])))
+        // A sifted batch lacks the neighbours that share the time of a match.
+        let stamps = if is_sifted { None } else { Some(ties::stamps(messages, source)?) };
+        for at in places {
+            let stamp = match &stamps {
+                Some(stamps) => stamps[at],
+                None => ties::stamp(&messages[at], source)?,
+            };
+            if !self.add(&messages[at], stamp) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Adds a message, or returns false if the page is full. The first message may exceed the byte limit; otherwise no client
@@ -178,26 +194,21 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
 /// message read)`. `complete` means that `visit` accepted every message in the range `wanted`. `visit` gets
 /// the messages in batches, each with its oldest message first.
 fn search<S: MessageSource>(
-    mut wanted: Wanted,
+    wanted: Wanted,
     max: usize,
-    sieve: Option<Sieve>,
+    sieve: Option<&Sieve>,
     source: &Joined<S>,
     mut visit: impl FnMut(&[Placed<S::Record>]) -> Result<bool, S::Damage>,
 ) -> Result<(bool, Option<CompactString>), S::Damage> {
-    let (mut left, mut bytes) = (max, 0);
+    let mut batches = Batches::of(wanted, max, sieve);
+    let mut bytes = 0;
     loop {
-        wanted.max = left.min(SCANNED_AT_ONCE);
-        left -= wanted.max;
-        let MessagePage { messages, complete } = match &sieve {
-            Some(sieve) => source.page_by(&wanted, |part, wanted| part.sifted_page(wanted, sieve))?,
-            None => source.page(&wanted)?,
-        };
-        wanted.pass(&messages);
+        let MessagePage { messages, complete } = batches.read(source)?;
         bytes += messages.iter().map(ArchiveRecord::bytes).sum::<usize>();
-        let rejected_bytes = sieve.as_ref().map_or(0, Sieve::rejected_bytes) / REJECTED_BYTES_PER_BYTE;
+        let rejected_bytes = sieve.map_or(0, Sieve::rejected_bytes) / REJECTIONS_PER_SEARCH;
 
         let took_all = visit(&messages)?;
-        if complete || !took_all || left == 0 || bytes + rejected_bytes >= LOOKED_AT_BYTES_MAX {
+        if complete || !took_all || batches.is_spent() || bytes + rejected_bytes >= LOOKED_AT_BYTES_MAX {
             let reached = if wanted.newest { messages.first() } else { messages.last() };
             return Ok((complete && took_all, reached.map(|kept| kept.stanza_id().into())));
         }

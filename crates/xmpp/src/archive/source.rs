@@ -65,10 +65,10 @@ pub trait MessageSource {
         self.page(wanted)
     }
 
-    /// The same page, but it may lack the messages that `sieve` rejects. It keeps its first and its last message, and
-    /// the neighbours that have the time of a kept message.
+    /// A page that may lack the messages that `sieve` rejects, and that may end early. It has the message at which it has ended.
+    /// Messages without the [party](Sieve::party) need not count towards `wanted.max`.
     fn sifted_page(&self, wanted: &Wanted, _sieve: &Sieve) -> Result<MessagePage<Self::Record>, Self::Damage> {
-        self.page(wanted)
+        self.page(&Wanted { max: wanted.max.min(SCANNED_AT_ONCE), ..*wanted })
     }
 
     /// The message with this log index.

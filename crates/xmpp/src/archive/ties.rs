@@ -10,7 +10,7 @@ pub(super) fn stamp<S: MessageSource>(record: &Placed<S::Record>, source: &Joine
     Ok(stamp_among(record, &source.ties_of(record)?))
 }
 
-/// The stamps of a page, the oldest first. It may lack messages, but no neighbour with the time of one that it has.
+/// The stamps of a page, the oldest first. It must not lack any message between its ends.
 pub(super) fn stamps<S: MessageSource>(page: &[Placed<S::Record>], source: &Joined<S>) -> Result<Vec<Stamp>, S::Damage> {
     let mut stamps = Vec::with_capacity(page.len());
     for burst in page.chunk_by(|one, next| one.time() == next.time()) {

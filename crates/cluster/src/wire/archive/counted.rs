@@ -1,5 +1,5 @@
-//! Decodes only what an unread count or a search needs of a message. Both read tens of thousands, so the fields
-//! stay in the memory of their record.
+//! Decodes only what an unread count needs of a message. It reads tens of thousands, so the fields stay in the memory of their
+//! record.
 
 use std::ops::Range;
 
@@ -10,20 +10,17 @@ use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_f
 use crate::wire::{Decoded, Undecodable};
 
 /// The fields of `Kept` and `Sender` in `proto/archive.proto`.
-const MESSAGE: u32 = 1;
-const SENDER: u32 = 2;
-const SENDER_JID: u32 = 1;
+pub(super) const MESSAGE: u32 = 1;
+pub(super) const SENDER: u32 = 2;
+pub(super) const SENDER_JID: u32 = 1;
 
 /// The fields of `Message` in `proto/room.proto`.
-const NICK: u32 = 1;
+pub(super) const NICK: u32 = 1;
 const OCCUPANT_ID: u32 = 2;
 const ID: u32 = 3;
 const STANZA_ID: u32 = 4;
-const CONTENT: u32 = 6;
+pub(super) const CONTENT: u32 = 6;
 const TIME_MS: u32 = 7;
-
-/// The field of `AccountMessage` in `proto/archive.proto`.
-const STANZA: u32 = 3;
 
 /// A message of a room's archive, without its sender's address and rank. The ranges are places in `body`.
 #[derive(Clone, Debug, Default)]
@@ -107,26 +104,6 @@ impl ArchiveRecord for CountedMessage {
         let text = |place: &Option<Range<usize>>| place.as_ref().map(|place| self.text(place));
         ScannedMessage::of_room(text(&self.occupant_id), text(&self.nick), text(&self.id), self.text(&self.content))
     }
-}
-
-/// The XML in the body of a room's record.
-pub fn content_of_room(body: &[u8]) -> Option<&[u8]> {
-    field(field(body, MESSAGE)?, CONTENT)
-}
-
-/// The XML in the body of an account's record.
-pub fn content_of_account(body: &[u8]) -> Option<&[u8]> {
-    field(body, STANZA)
-}
-
-fn field(message: &[u8], wanted: u32) -> Option<&[u8]> {
-    let mut found = None;
-    let note = |number, value| match value {
-        Value::Bytes(place) if number == wanted => found = message.get(place),
-        _ => {}
-    };
-    visit_fields(message, 0..message.len(), note).ok()?;
-    found
 }
 
 /// Visits the fields of the protobuf message at `place`, with their numbers. prost would copy each string.

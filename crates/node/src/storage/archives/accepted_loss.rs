@@ -3,11 +3,11 @@
 use std::io;
 use std::path::Path;
 
-use conclave_archive::{Archive, Damage};
+use conclave_archive::Damage;
 use conclave_raft::Stopped;
 
 use super::wipe::repeat_wipes;
-use super::{DIR, archive_dir};
+use super::{DIR, archive_dir, open_archive};
 use crate::membership::group_of;
 
 /// Drops the unreadable parts of a stopped node's archives, and keeps every intact message. Returns what was lost. After its next
@@ -23,7 +23,7 @@ pub fn accept_loss(node: &Path, log: Option<&Stopped>) -> io::Result<Vec<Damage>
     };
     for entry in all {
         let Some(shard) = entry?.file_name().to_str().and_then(|name| name.parse().ok()) else { continue };
-        let mut archive = Archive::open(&archive_dir(node, shard))?;
+        let mut archive = open_archive(&archive_dir(node, shard))?;
         for segment in archive.segments() {
             // The result can be ignored, because the archive remembers any damage that `verify` finds.
             let _ = archive.verify(&segment.name);
@@ -57,7 +57,7 @@ mod tests {
         made.put(group_of(2), 5, std::iter::empty::<Result<_, OpenError>>()).unwrap();
         made.finish("c", NodeId(1)).unwrap();
         let dir = archive_dir(&node, 2);
-        let mut archive = Archive::open(&dir).unwrap();
+        let mut archive = open_archive(&dir).unwrap();
         let record = |index| Record { index, owner: 1, body: vec![b'a'; 30], ..Record::default() };
         (1..=8).for_each(|index| archive.append(&record(index)).unwrap());
         archive.sync().unwrap();
@@ -69,7 +69,7 @@ mod tests {
         fs::write(path, bytes).unwrap();
         let lost = accept_loss(&node, Some(&Stopped::open(&node.join("raft")).unwrap())).unwrap();
         assert_eq!(lost.len(), 1, "{lost:?}");
-        let mut archive = Archive::open(&dir).unwrap();
+        let mut archive = open_archive(&dir).unwrap();
         assert_eq!((archive.damaged(), archive.last()), (vec![], Some((5, 0))));
         let found: Vec<u64> = (1..=8).filter(|index| archive.reader().get(1, *index, 0).unwrap().is_some()).collect();
         assert_eq!(found, [2, 3, 4, 5]);

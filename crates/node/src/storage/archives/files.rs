@@ -16,7 +16,7 @@ use tracing::{error, info, warn};
 use super::cleanup::{Freeing, Pending, bytes_of};
 use super::listing::first_of;
 use super::names::{Named, OwnerNames};
-use super::records::Wipe;
+use super::records::{Wipe, open_archive};
 use super::wipe::{TombstoneCache, repeat_wipes_from, wipe};
 
 /// Records of other replicas, to be merged into a shard's archive.
@@ -250,7 +250,7 @@ impl Files {
     pub fn of(&mut self, shard: u16) -> (&Path, &mut Archive) {
         let archive = self.shards.entry(shard).or_insert_with(|| {
             let dir = self.dir.join(shard.to_string());
-            let mut archive = Archive::open(&dir).unwrap_or_else(|cause| stop(&dir, "open the archive in", &cause));
+            let mut archive = open_archive(&dir).unwrap_or_else(|cause| stop(&dir, "open the archive in", &cause));
             if archive.is_unwiped() {
                 repeat_wipes_from(&mut archive, 0).unwrap_or_else(|cause| stop(&dir, "wipe messages in", &cause));
             }

@@ -1,11 +1,13 @@
 //! Converts archive changes to records. `proto/archive.proto` describes the record header of each kind.
 
+use std::io;
 use std::ops::RangeInclusive;
+use std::path::Path;
 
-use conclave_archive::{NOBODY, Record, imported_part};
+use conclave_archive::{Archive, NOBODY, Record, imported_part};
 use conclave_cluster::wire::archive::{
     AccountRecord, decode, decode_of_account, decode_trimmed, encode, encode_imported_of_account, encode_of_account,
-    encode_trimmed,
+    encode_trimmed, party_names,
 };
 use conclave_cluster::wire::events::encode_event;
 use conclave_muc::archive::{Archived, ArchivedMessage, Tombstone, live_part, room_archive, whole_archive};
@@ -91,7 +93,16 @@ fn message_record(owner: u64, message: &impl ArchiveRecord, body: Vec<u8>) -> Re
 }
 
 pub(crate) fn is_message(record: &Record) -> bool {
-    record.owner != NOBODY && record.owner < EVENTS_ARCHIVE
+    has_messages(record.owner)
+}
+
+fn has_messages(owner: u64) -> bool {
+    owner != NOBODY && owner < EVENTS_ARCHIVE
+}
+
+/// Opens the archive of a shard, with an index of the parties of its messages.
+pub(crate) fn open_archive(dir: &Path) -> io::Result<Archive> {
+    Archive::open_with_parties(dir, |owner, body| if has_messages(owner) { party_names(body) } else { None })
 }
 
 /// Rebuilds a message's stanza id from its record header, which remains when the body is erased.

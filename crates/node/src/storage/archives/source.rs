@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use conclave_accounts::features::wipes::blank_tombstone;
-use conclave_archive::{ArchiveReader, Damage, Record, RecordPage, RecordQuery, imported_part};
+use conclave_archive::{ArchiveReader, Damage, Party, Record, RecordPage, RecordQuery, imported_part};
 use conclave_cluster::wire::Undecodable;
 use conclave_cluster::wire::archive::{
     AccountRecord, CountedMessage, content_of_account, content_of_room, decode, decode_of_account, encode,
@@ -12,7 +12,7 @@ use conclave_muc::archive::{ArchivedMessage, Extent, MessagePage, MessageSource,
 use conclave_muc::effect::GroupchatMessage;
 use conclave_muc::trimming::PartEnds;
 use conclave_xmpp::archive::joined::{older_part, position_in};
-use conclave_xmpp::archive::{AccountMessage, ArchiveRecord, Sieve};
+use conclave_xmpp::archive::{AccountMessage, ArchiveRecord, PartyName, Sieve};
 use conclave_xmpp::stamp::TIES_MAX;
 use conclave_xmpp::{BareJid, Fragment, Timestamp};
 
@@ -170,16 +170,20 @@ impl<O> Source<O> {
     }
 
     fn records(&self, wanted: &Wanted) -> Result<RecordPage, Unreadable> {
-        let query = RecordQuery {
+        self.reader.page(&self.query(wanted)).map_err(Unreadable::File)
+    }
+
+    fn query(&self, wanted: &Wanted) -> RecordQuery {
+        RecordQuery {
             owner: self.archive,
             after: wanted.after.map(|index| (index, u32::MAX)),
             before: wanted.before.map(|index| (index, 0)),
             start_ms: wanted.since.map(|since| since.0),
             end_ms: wanted.until.map(|until| until.0),
+            party: None,
             backwards: wanted.newest,
             max: wanted.max,
-        };
-        self.reader.page(&query).map_err(Unreadable::File)
+        }
     }
 }
 
@@ -197,17 +201,17 @@ where
     }
 
     fn sifted_page(&self, wanted: &Wanted, sieve: &Sieve) -> Result<MessagePage<Self::Record>, Unreadable> {
-        let page = self.records(wanted)?;
-        let ends = [page.records.first(), page.records.last()];
+        let party = sieve.party().map(|name| match name {
+            PartyName::Nick(nick) => Party::first_named(nick.as_bytes()),
+            PartyName::LocalPart(local) => Party::named(local.as_bytes()),
+        });
+        let query = RecordQuery { party, ..self.query(wanted) };
 
         // A wiped record has no body. Its tombstone may match.
-        let is_needed = |record: &Record| {
-            let is_end = ends.iter().flatten().any(|end| end.index == record.index);
-            is_end || record.body.is_empty() || sieve.passes(&record.body, Self::content)
-        };
-        let bursts = page.records.chunk_by(|one, next| one.time_ms == next.time_ms).filter(|burst| burst.iter().any(is_needed));
+        let is_needed = |body: &[u8]| body.is_empty() || sieve.passes(body, Self::content);
+        let page = self.reader.sifted_page(&query, is_needed).map_err(Unreadable::File)?;
 
-        let messages = bursts.flatten().map(|record| self.read(record)).collect::<Result<_, _>>()?;
+        let messages = page.records.iter().map(|record| self.read(record)).collect::<Result<_, _>>()?;
         Ok(MessagePage { messages, complete: page.complete })
     }
 

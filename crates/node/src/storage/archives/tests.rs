@@ -1,5 +1,6 @@
 mod events;
 mod feed_only;
+mod filters;
 mod replicas;
 mod searches;
 mod wipes;
