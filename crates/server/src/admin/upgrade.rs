@@ -1,6 +1,7 @@
 //! Raises the feature level, with the defaults that come with it.
 
 use conclave_cluster::meta::{Meta, MetaRequest, SITE_ONLY_ROOMS};
+use conclave_config::ErrorList;
 use conclave_node::Node;
 use conclave_xmpp::{BareJid, Feature};
 
@@ -22,7 +23,7 @@ pub(super) async fn raise_level(node: &Node) -> Result<Upgraded, String> {
 
     let mut notes = Vec::from_iter(may_close.then(|| note_on_rooms(closes_rooms)));
     if brings_defaults {
-        notes.extend(before.accounts().sharing_a_subject().take(NAMED_MAX).map(note_on_subject));
+        notes.extend(notes_on_subjects(&before));
         notes.extend(note_on_unclaimed(&before));
     }
     Ok(Upgraded { from, to, notes })
@@ -48,7 +49,7 @@ fn note_on_unclaimed(meta: &Meta) -> Option<String> {
     let is_closed =
         |jid: &&BareJid| meta.accounts().get(jid).is_some_and(|found| found.has_left_source && found.source.is_unbound_ldap());
     let closed = Vec::from_iter(meta.accounts().after(None).filter(is_closed).map(|jid| jid.as_str()));
-    let named = closed.get(..NAMED_MAX).unwrap_or(&closed).join(", ");
+    let named = ErrorList::of(NAMED_MAX, &closed).join(", ");
 
     (!closed.is_empty()).then(|| {
         format!(
@@ -57,6 +58,12 @@ fn note_on_unclaimed(meta: &Meta) -> Option<String> {
             closed.len()
         )
     })
+}
+
+fn notes_on_subjects(meta: &Meta) -> Vec<String> {
+    let people = ErrorList::of(NAMED_MAX, meta.accounts().sharing_a_subject());
+    let further = people.remainder().map(|remainder| format!("{remainder} people have several accounts"));
+    people.into_first().into_iter().map(note_on_subject).chain(further).collect()
 }
 
 fn note_on_subject(accounts: &[BareJid]) -> String {

@@ -9,13 +9,16 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use conclave_config::Behaviour;
+use conclave_config::{Behaviour, ErrorList};
 use conclave_scansion::files;
 
 use super::Interrupts;
 use super::report::{Case, Report};
 use plan::Plan;
 use plays::Plays;
+
+/// How many wrong scripts a refusal names. That many fit on a screen.
+const MISTAKES_MAX: usize = 20;
 
 pub(crate) struct ScriptDrill<'a> {
     /// Files, and folders of them.
@@ -66,7 +69,7 @@ impl ScriptDrill<'_> {
     /// Names the first mistake of each script.
     fn plans(&self, behaviour: &Behaviour) -> Result<Vec<Plan>, Box<dyn Error>> {
         let mut plans = Vec::new();
-        let mut mistakes = Vec::new();
+        let mut mistakes = ErrorList::new(MISTAKES_MAX);
         for path in self.paths {
             let scripts = files::scripts(path)?;
             if scripts.is_empty() {

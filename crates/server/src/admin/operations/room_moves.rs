@@ -1,7 +1,9 @@
 //! The node's part of `conclave import` and `conclave export` for rooms. Every request may be repeated.
 
+use std::fmt::Display;
+
 use conclave_cluster::delivery::room_list::WhichRooms;
-use conclave_config::ServiceTerms;
+use conclave_config::{ErrorList, ServiceTerms};
 use conclave_muc::Context;
 use conclave_muc::archive::Retention;
 use conclave_muc::moving::{ArchivePage, ImportMark, ImportPlan, LIVE_MARK, LaterDecisions, OLDER_MARK, RoomHead};
@@ -380,7 +382,13 @@ pub(super) fn parse(xml: &str) -> Result<Vec<Element>, AdminError> {
     stanza_text::elements(xml.as_bytes()).map_err(|fault| AdminError::invalid(format!("invalid XML: {}", fault.0)))
 }
 
-pub(crate) fn shortened(remarks: &[String]) -> Vec<String> {
-    let rest = (remarks.len() > REMARKS_MAX).then(|| format!("{} further values", remarks.len() - REMARKS_MAX));
-    remarks.iter().take(REMARKS_MAX).map(|remark| format!("{remark:.REMARK_CHARS_MAX$}")).chain(rest).collect()
+/// The last entry counts the omitted remarks. A report sorts its lines, so that entry must make sense alone.
+pub(crate) fn shortened(remarks: impl IntoIterator<Item = impl Display>) -> Vec<String> {
+    let mut list = ErrorList::new(REMARKS_MAX);
+    for remark in remarks {
+        list.push_with(|| format!("{remark:.REMARK_CHARS_MAX$}"));
+    }
+
+    let further = (list.omitted() > 0).then(|| format!("{} further values", list.omitted()));
+    list.into_first().into_iter().chain(further).collect()
 }

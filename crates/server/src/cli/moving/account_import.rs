@@ -164,7 +164,7 @@ impl CheckedAccounts<'_> {
         for (remark, of_node, of_file) in
             [(Remark::Omission, omissions, &user.omissions), (Remark::Warning, warnings, &user.warnings)]
         {
-            let of_file = shortened(&Vec::from_iter(of_file.iter().cloned()));
+            let of_file = shortened(of_file);
             of_node.iter().chain(&of_file).for_each(|text| self.report.note(remark, &user.name, text));
         }
         for (name, has_keys) in mechanisms {

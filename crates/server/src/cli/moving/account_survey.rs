@@ -132,7 +132,7 @@ fn read(file: &AccountFile, report: &Report) -> Result<Contents, String> {
         }
     }
 
-    for text in shortened(&Vec::from_iter(unknown)) {
+    for text in shortened(unknown) {
         report.note(Remark::Omission, file.path.display(), text);
     }
     Ok(contents)

@@ -88,7 +88,7 @@ fn members_of(group: &Group, domain: &str, accepted: &BTreeSet<BareJid>, report:
     }
 
     for (remark, names, text) in [(Remark::Omission, unlisted, UNLISTED), (Remark::Loss, foreign, FOREIGN)] {
-        shortened(&names).iter().for_each(|name| report.note(remark, format!("{:.200}: {name}", group.name), text));
+        shortened(names).iter().for_each(|name| report.note(remark, format!("{:.200}: {name}", group.name), text));
     }
     if group.is_public && members.len() < accepted.len() {
         report.note(Remark::Loss, format!("{:.200}", group.name), PUBLIC);

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use conclave_accounts::Source;
 use conclave_cluster::meta::{Team, TeamEdit};
+use conclave_config::ErrorList;
 use conclave_node::Node;
 use conclave_node::node::directory_rounds::groups::{Difference, try_filter};
 use conclave_xmpp::{BareJid, Feature};
 
 use super::change::local_meta;
 use crate::admin::AdminResult;
-use crate::admin::operations::listed;
 
 /// How many accounts a note names.
 const NAMES_MAX: usize = 20;
@@ -25,8 +25,7 @@ pub(super) async fn compare(node: &Node, team: &Team, filter: &str) -> AdminResu
 pub(super) fn notes_on(edit: &TeamEdit) -> Vec<String> {
     let changes = [("added", &edit.add), ("removed", &edit.remove)].into_iter().filter(|(_, accounts)| !accounts.is_empty());
     let note = |(verb, accounts): (&str, &BTreeSet<BareJid>)| {
-        let rest = if accounts.len() > NAMES_MAX { ", and others" } else { "" };
-        format!("the filter has {verb} {}: {}{rest}", accounts.len(), listed(accounts.iter().take(NAMES_MAX)))
+        format!("the filter has {verb} {}: {}", accounts.len(), ErrorList::of(NAMES_MAX, accounts).join(", "))
     };
     changes.map(note).collect()
 }

@@ -254,7 +254,7 @@ async fn regained_access(context: &AdminContext<'_>, room: &BareJid) -> String {
         return " Its affiliations are back too; `conclave room affiliations` lists them.".to_owned();
     };
 
-    match shortened(&gains(&[], &list_items(head))).join(", ") {
+    match shortened(gains(&[], &list_items(head))).join(", ") {
         names if names.is_empty() => String::new(),
         names => format!(" These have access again: {names}."),
     }
