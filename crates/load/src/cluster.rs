@@ -10,14 +10,13 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 use serde::Deserialize;
 use tempfile::TempDir;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::Result;
-use crate::client::{ANSWER_MAX, between};
+use crate::client::between;
 use crate::processes::Processes;
+use crate::site::nodes::get;
 
 /// How long all nodes together may take to serve.
 const START_MAX: Duration = Duration::from_secs(120);
@@ -94,12 +93,7 @@ impl MeasuredNode {
     }
 
     pub async fn metrics_page(&self) -> Result<String> {
-        let mut tcp = TcpStream::connect(self.http.ok_or("the node serves no metrics")?).await?;
-        tcp.write_all(b"GET /metrics HTTP/1.0\r\nHost: localhost\r\n\r\n").await?;
-
-        let mut page = String::new();
-        timeout(ANSWER_MAX, tcp.read_to_string(&mut page)).await??;
-        Ok(page)
+        get(self.http.ok_or("the node serves no metrics")?, "/metrics").await
     }
 }
 

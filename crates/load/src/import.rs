@@ -1,6 +1,6 @@
 //! The speed and the memory of `conclave import`, and its result after kills.
 
-mod accounts;
+pub mod accounts;
 pub mod merge;
 pub mod rooms;
 

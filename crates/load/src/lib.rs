@@ -17,6 +17,7 @@ mod crowd;
 mod day;
 mod directory;
 mod etcd;
+mod features;
 mod figures;
 mod first_logins;
 mod gap;
@@ -73,7 +74,7 @@ struct Arguments {
     /// Append the nodes' logs to this file; CONCLAVE_LOG sets the log level
     #[arg(long, global = true, value_name = "FILE")]
     log: Option<PathBuf>,
-    /// The number of rounds [default: 5; compare, logins and web 3, kills and freezes 30, drains 10, day, scale-out and site 1]
+    /// The number of rounds [default: 5; compare, features, logins and web 3, kills and freezes 30, drains 10, day, scale-out and site 1]
     #[arg(long, global = true, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..=1000))]
     rounds: Option<u16>,
     /// Enable stream resumption (XEP-0198) for the clients of `idle` and `chat`, and of the first program in `against`
@@ -105,6 +106,9 @@ enum What {
         #[arg(long, value_delimiter = ',', value_name = "THINGS")]
         only: Vec<growth::Thing>,
     },
+    /// The CPU time of searches, lists, an export, the trash and other single calls, on a small and a large site with one node.
+    /// Fails if a result is wrong
+    Features(features::Features),
     /// Accounts with contacts: a node with thousands of sessions is killed; and the CPU time of a login and of a direct message,
     /// beside ejabberd and Prosody with their archives on. Also thousands of first logins at once
     Logins(logins::Logins),
@@ -147,7 +151,7 @@ enum What {
     Teams(teams::Teams),
     /// The import of 10,000 LDAP accounts, and a round at two servers of OpenLDAP that finds a leaver. Needs slapd
     Directory(directory::Directory),
-    /// The CPU time of a search in 100,000 messages, and what 20 searching clients cost the others, on one node
+    /// What 20 clients that search 100,000 messages cost the others, on one node
     Search,
     /// The list of 200 conversations on three nodes with the default limits, with short and long archives. Fails if a count is wrong
     Conversations,
@@ -213,6 +217,7 @@ async fn measure(arguments: Arguments) -> Result<()> {
             What::Sessions(sessions) => sessions.measure(&clusters).await,
             What::Spread(spread) => spread.measure(&clusters, rounds(5)).await,
             What::Growth { only } => growth::measure(&clusters, &only).await,
+            What::Features(features) => features.measure(&clusters, rounds(3)).await,
             What::Freezes => gap::measure(&clusters, Ending::Frozen, rounds(30)).await.map(drop),
             What::Logins(logins) => logins.measure(&clusters, rounds(3)).await,
             What::Accounts { sizes } => account_memory::measure(&clusters, &sizes).await,

@@ -20,14 +20,7 @@ pub struct Processes(pub Vec<u32>);
 impl Processes {
     /// Processor time that all have used so far, user and system, in seconds: fields 14 and 15 of `/proc/PID/stat`.
     pub fn seconds(&self) -> Result<f64> {
-        let mut ticks = 0;
-        for pid in &self.0 {
-            let stat = read(*pid, "stat")?;
-            for field in stat.rsplit_once(')').ok_or("no name in /proc/PID/stat")?.1.split_whitespace().skip(11).take(2) {
-                ticks += field.parse::<u64>()?;
-            }
-        }
-        Ok(ticks as f64 / TICKS_PER_SECOND)
+        self.0.iter().map(|pid| seconds_in_stat(*pid, 14)).sum()
     }
 
     /// The processor time that all use while something is done, in microseconds for each unit that it returns.
@@ -129,6 +122,24 @@ impl MachineTicks {
         let (busy, idle) = (now.busy - self.busy, now.idle - self.idle);
         Ok(100.0 * busy / (busy + idle))
     }
+}
+
+/// Processor time of the child processes that have exited so far, in seconds: fields 16 and 17 of `/proc/PID/stat`.
+pub fn children_seconds() -> Result<f64> {
+    seconds_in_stat(std::process::id(), 16)
+}
+
+/// The user time in the field with this number, plus the system time in the next.
+fn seconds_in_stat(pid: u32, field: usize) -> Result<f64> {
+    let stat = read(pid, "stat")?;
+    // The name in field 2 may have spaces.
+    let (_, from_third) = stat.rsplit_once(')').ok_or("no name in /proc/PID/stat")?;
+
+    let mut ticks = 0;
+    for time in from_third.split_whitespace().skip(field - 3).take(2) {
+        ticks += time.parse::<u64>()?;
+    }
+    Ok(ticks as f64 / TICKS_PER_SECOND)
 }
 
 pub fn megabytes(kibibytes: u64) -> f64 {

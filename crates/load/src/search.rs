@@ -1,4 +1,4 @@
-//! The cost of a search in a room's archive, for the node and for other clients.
+//! What searches in a room's archive cost other clients.
 
 use std::cell::Cell;
 use std::net::SocketAddr;
@@ -49,21 +49,6 @@ pub async fn measure(clusters: &Clusters, rounds: usize) -> Result<()> {
     sleep(QUIET).await;
 
     let search = filtered(SEARCH_FIELDS[0], "absent");
-    let by_sender = filtered("with", &format!("{ROOM}/Absent"));
-    // A filter by sender scans a tenth of the messages for each page.
-    for (name, query, pages, end) in [("a word", &search, 1, "complete='true'"), ("a sender", &by_sender, 10, "<last>")] {
-        let scans = async {
-            for _ in 0..rounds * pages {
-                searchers[0].request(query, end).await?;
-            }
-            Ok(rounds)
-        };
-        println!(
-            "scan of {MESSAGES} messages for {name}: {:.0} ms of CPU time",
-            cluster.processes().spent_on(scans).await? / 1e3
-        );
-    }
-
     compare_waits(door, &mut searchers, &search, rounds).await?;
     cluster.kill();
     Ok(())

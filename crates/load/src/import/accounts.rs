@@ -13,7 +13,7 @@ pub fn write_accounts(folder: &Path, accounts: usize, messages_each: usize) -> i
         let mut file = BufWriter::new(File::create(folder.join(format!("accounts/{account}.xml")))?);
         writeln!(
             file,
-            "<host xmlns='urn:xmpp:pie:0' jid='localhost'><user name='person{account}' password='secret'>\
+            "<host xmlns='urn:xmpp:pie:0' jid='localhost'><user name='person{account}' password='password'>\
              <archive xmlns='urn:xmpp:pie:0#mam'>"
         )?;
 

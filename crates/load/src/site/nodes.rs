@@ -308,8 +308,13 @@ impl SiteCluster {
 
 /// Returns the whole HTTP response, with its head.
 pub async fn get(address: SocketAddr, path: &str) -> Result<String> {
+    get_with(address, path, "").await
+}
+
+/// The same with further header `fields`. Each ends with a line break.
+pub async fn get_with(address: SocketAddr, path: &str, fields: &str) -> Result<String> {
     let mut tcp = TcpStream::connect(address).await?;
-    tcp.write_all(format!("GET {path} HTTP/1.0\r\nHost: localhost\r\n\r\n").as_bytes()).await?;
+    tcp.write_all(format!("GET {path} HTTP/1.0\r\nHost: localhost\r\n{fields}\r\n").as_bytes()).await?;
 
     let mut response = String::new();
     timeout(ANSWER_MAX, tcp.read_to_string(&mut response)).await??;
