@@ -81,9 +81,12 @@ impl<'de, T: Row + DeserializeOwned> Deserialize<'de> for Page<T> {
 pub(super) fn page<T: Row>(rows: impl IntoIterator<Item = T>, after: Option<&str>) -> Page<T> {
     let mut rows: Vec<T> = rows.into_iter().filter(|row| after.is_none_or(|after| row.key() > after)).collect();
     rows.sort_by(|one, other| one.key().cmp(other.key()));
+
     let mut bytes = 0;
+    let mut json = Vec::new();
     let fits = |row: &T| {
-        bytes += serde_json::to_vec(row).map_or(0, |json| json.len() + 1);
+        json.clear();
+        bytes += serde_json::to_writer(&mut json, row).map_or(0, |()| json.len() + 1);
         bytes <= ROWS_BYTES_MAX
     };
     let count = rows.iter().map(fits).take_while(|fits| *fits).count();

@@ -99,6 +99,6 @@ impl From<Problem> for Reply {
         if !errors.is_empty() {
             body["errors"] = json!(errors);
         }
-        Reply { status, kind: "application/problem+json", body: Some(body), headers }
+        Reply { status, kind: "application/problem+json", body: Some(body.to_string()), headers }
     }
 }

@@ -15,17 +15,19 @@ pub struct Cursor {
     pub next: Option<String>,
 }
 
-/// A response of the HTTP API, before it is serialized.
+/// A response of the HTTP API.
 #[derive(Debug)]
 pub struct Reply {
     pub status: StatusCode,
     pub kind: &'static str,
-    pub body: Option<Value>,
+    /// JSON.
+    pub body: Option<String>,
     pub headers: Vec<(&'static str, String)>,
 }
 
 impl Reply {
-    pub fn json(body: Value) -> Reply {
+    pub fn json(body: impl Serialize) -> Reply {
+        let body = serde_json::to_string(&body).expect("the maps of an output have strings as keys");
         Reply { status: StatusCode::OK, kind: "application/json", body: Some(body), headers: Vec::new() }
     }
 
@@ -44,7 +46,7 @@ impl Reply {
 
     /// Builds the HTTP response. The response must not be cached, because it can contain users' names and messages.
     pub fn response(self) -> Response<Body> {
-        let text = self.body.map(|body| format!("{body}\n")).unwrap_or_default();
+        let text = self.body.map(|body| body + "\n").unwrap_or_default();
         let has_text = !text.is_empty();
         let mut response = Response::new(Body::from(text));
         *response.status_mut() = self.status;

@@ -1,5 +1,6 @@
 //! Connects an endpoint to its operation. The response and its schema both come from the operation's output.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use conclave_cluster::meta::Actor;
@@ -111,7 +112,16 @@ impl<T: Row + JsonSchema, O: Operation<Output = Page<T>> + JsonSchema + Deserial
         let example = json!({name: [example], "next": null});
         self.replies(Gives::Object { schema, example }, move |mut page, limit| {
             let next = page.shorten(limit);
-            Reply::json(json!({name: page.rows, "next": next}))
+            Reply::json(List { rows: BTreeMap::from([(name, page.rows)]), next })
         })
     }
+}
+
+/// The body of a list. A `Value` of the rows would cost as much as reading them.
+#[derive(Serialize)]
+struct List<T> {
+    /// One entry, whose key is [`Row::FIELD`].
+    #[serde(flatten)]
+    rows: BTreeMap<&'static str, Vec<T>>,
+    next: Option<String>,
 }

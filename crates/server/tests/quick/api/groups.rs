@@ -139,5 +139,5 @@ fn two_admins_at_once_create_one_group_and_keep_both_edits() {
 
     assert_eq!(at_once("POST /groups", [r#"{"name": "a"}"#; 2]), [200, 409]);
     assert_eq!(at_once("PATCH /groups/1", [r#"{"contacts": false}"#, r#"{"ldap": true}"#]), [200, 200]);
-    check(address, token, ("GET /groups", "", 200, r#""contacts":false,"id":1,"ldap":true"#));
+    check(address, token, ("GET /groups", "", 200, r#""id":1,"name":"a","contacts":false,"ldap":true"#));
 }
