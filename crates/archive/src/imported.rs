@@ -18,6 +18,9 @@ pub(crate) const IMPORTED: u32 = 1 << 31;
 /// search in one segment.
 pub(crate) const SEGMENT_FRACTION: u64 = 16;
 
+/// How many records before and after the last one found are searched first. The largest page of an archive query has as many.
+pub(crate) const NEAR_RECORDS: u32 = 250;
+
 /// The `part` of the imported record with this key. It leaves room for further records of the same log entry. An owner's
 /// imported records must precede its others.
 pub fn imported_part(key: &str) -> u32 {
@@ -41,15 +44,20 @@ impl ArchiveReader {
 
         // A client that pages asks for a record near the last one.
         let near = self.shared.last_found.load(Ordering::Relaxed);
-        runs.sort_by_key(|(_, first)| first.abs_diff(near));
+        let near_segment = runs.iter().map(|(_, first)| *first).filter(|first| *first <= near).max();
+        runs.sort_by_key(|(_, first)| first.abs_diff(near_segment.unwrap_or(0)));
 
-        for (owner, first) in runs {
+        let nearby = runs.iter().filter(|(_, first)| Some(*first) == near_segment).map(|run| (*run, Some(near)));
+        let whole = runs.iter().map(|run| (*run, None));
+
+        let mut visited = BTreeSet::new();
+        for ((owner, first), around) in nearby.chain(whole) {
             let found = self.read(|view| {
-                view.by_first(first).map(|segment| segment.with_run(owner, |run| matching(run, parts))).transpose()
+                view.by_first(first).map(|segment| segment.with_run(owner, |run| matching(run, around, parts))).transpose()
             })?;
-            for (index, part) in found.into_iter().flatten() {
+            for (index, part) in found.into_iter().flatten().filter(|position| visited.insert((owner, *position))) {
                 if self.get(owner, index, part)?.is_some_and(|record| visit(&record)) {
-                    self.shared.last_found.store(first, Ordering::Relaxed);
+                    self.shared.last_found.store(index, Ordering::Relaxed);
                     return Ok(());
                 }
             }
@@ -67,9 +75,16 @@ impl ArchiveReader {
     }
 }
 
-fn matching(run: &mut dyn OwnerEntries, parts: &BTreeSet<u32>) -> io::Result<Vec<Position>> {
+/// With the log index `around`, it reads only the [`NEAR_RECORDS`] on either side of that.
+fn matching(run: &mut dyn OwnerEntries, around: Option<u64>, parts: &BTreeSet<u32>) -> io::Result<Vec<Position>> {
+    let mut rows = 0..run.count_while(&|entry| entry.part >= IMPORTED)?;
+    if let Some(index) = around {
+        let middle = run.count_while(&|entry| entry.index < index)?;
+        rows = middle.saturating_sub(NEAR_RECORDS)..middle.saturating_add(NEAR_RECORDS + 1).min(rows.end);
+    }
+
     let mut found = Vec::new();
-    for at in 0..run.count_while(&|entry| entry.part >= IMPORTED)? {
+    for at in rows {
         let entry = run.entry(at)?;
         found.extend(parts.contains(&entry.part).then(|| entry.position()));
     }

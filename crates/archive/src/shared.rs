@@ -23,7 +23,7 @@ pub struct SharedArchive {
     pub missing: RwLock<Option<Arc<Missing>>>,
     pub floor: AtomicU64,
     pub uncompared: AtomicU64,
-    /// The segment in which the last search for an imported record ended.
+    /// The log index of the record at which the last search for an imported one ended.
     pub last_found: AtomicU64,
 }
 

@@ -1,7 +1,7 @@
 //! Records of another server.
 
 use super::*;
-use crate::imported::SEGMENT_FRACTION;
+use crate::imported::{NEAR_RECORDS, SEGMENT_FRACTION};
 use crate::imported_part;
 
 const TODAY_MS: u64 = 1000 * DAY_MS;
@@ -98,4 +98,28 @@ fn the_ties_of_imported_records_are_found_across_segments() {
     assert!(reader.segments().len() > 6);
     assert_eq!(reader.indexes_at(2, DAY_MS, 100).unwrap(), Vec::from_iter(20..40));
     assert_eq!(reader.indexes_at(2, DAY_MS, 3).unwrap(), [20, 21, 22]);
+}
+
+#[test]
+fn a_search_begins_near_the_last_find_and_visits_each_record_once() {
+    let near = u64::from(NEAR_RECORDS);
+    let (middle, last) = (2 * near, 4 * near);
+    let dir = temp_dir();
+    let mut archive = Archive::open_with(dir.path(), SEGMENT_FRACTION * 1024 * 1024).unwrap();
+    archive.append_all(&Vec::from_iter((1..=last).map(imported))).unwrap();
+    archive.sync().unwrap();
+
+    let reader = archive.reader();
+    reader.find_imported(&[2], &[imported_part(&middle.to_string())].into(), |_| true).unwrap();
+
+    let nearby = [middle - near, middle + near];
+    let distant = [1, middle - near - 1, middle + near + 1, last];
+    let parts = nearby.iter().chain(&distant).map(|index| imported_part(&index.to_string())).collect();
+    let mut visited = Vec::new();
+    let note = |record: &Record| {
+        visited.push(record.index);
+        false
+    };
+    reader.find_imported(&[2], &parts, note).unwrap();
+    assert_eq!(visited, [&nearby[..], &distant].concat());
 }
