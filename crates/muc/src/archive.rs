@@ -180,11 +180,14 @@ fn shown<'a>(query: &Query, kept: &'a ArchivedMessage) -> Option<&'a Sender> {
 fn write_message(query: &Query, kept: &ArchivedMessage, out: &mut String) {
     let (message, room) = (&kept.message, query.room.as_str());
     let from = message.nick.as_ref().map_or_else(|| room.to_owned(), |nick| query.room.with_nick(nick).to_string());
-    let forwarded = Element::new("message", ns::CLIENT)
+    let mut forwarded = Element::new("message", ns::CLIENT)
         .with("from", &from)
         .with("id", message.id.as_deref().unwrap_or(&message.stanza_id))
         .with("type", "groupchat");
-    let forwarded = message.lang.as_deref().map_or(forwarded.clone(), |lang| forwarded.in_language(lang));
+    if let Some(lang) = message.lang.as_deref() {
+        forwarded = forwarded.in_language(lang);
+    }
+
     forwarded.write_start(out, ns::FORWARD);
     out.push_str(message.content.as_str());
     message.occupant_id.iter().for_each(|id| occupant_id(id).write(out, ns::CLIENT));

@@ -16,6 +16,7 @@ mod source;
 mod ties;
 pub mod unread;
 
+use crate::element::{USUAL_BYTES, write_plain_attribute};
 use crate::{
     BareJid, Condition, Element, Encoded, Fragment, Iq, Stamp, Stanza, StanzaError, StanzaName, StanzaWriter, Timestamp, ns,
 };
@@ -227,13 +228,18 @@ fn by_ids<'a, Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
 
 /// Wraps an archived message in a `<result/>` message.
 fn result<Q: ArchiveQuery>(query: &Q, selection: &Selection, kept: &Q::Record, stamp: Stamp) -> Encoded {
-    let mut out = String::new();
-    let result = Element::new("result", ns::MAM).with_some("queryid", selection.queryid.as_deref());
-    result.with("id", kept.stanza_id()).write_start(&mut out, ns::CLIENT);
-    Element::new("forwarded", ns::FORWARD).write_start(&mut out, ns::MAM);
-    Element::new("delay", ns::DELAY).with("stamp", &stamp.to_string()).write(&mut out, ns::FORWARD);
+    // An export does this for each message of a site, so it builds no elements.
+    let mut out = String::with_capacity(USUAL_BYTES);
+    out.extend(["<result xmlns='", ns::MAM, "'"]);
+    if let Some(queryid) = &selection.queryid {
+        write_plain_attribute(&mut out, "queryid", queryid);
+    }
+    write_plain_attribute(&mut out, "id", kept.stanza_id());
+
+    out.extend(["><forwarded xmlns='", ns::FORWARD, "'><delay xmlns='", ns::DELAY, "' stamp='", &stamp.to_string(), "'/>"]);
     query.write(kept, &mut out);
     out.push_str("</forwarded></result>");
+
     StanzaWriter::new(StanzaName::Message)
         .attribute("from", query.archive().0.as_str())
         .fragment(&Fragment::from_stored(&out))

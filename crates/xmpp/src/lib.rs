@@ -73,6 +73,7 @@ pub use session::{Attachment, Session};
 pub use stamp::{Stamp, TieBreaker};
 pub use stanza::{Head, Iq, IqKind, Message, MessageKind, Presence, PresenceKind, Stanza, StanzaFault};
 pub use stanza_error::{Condition, ErrorKind, StanzaError};
+pub use start_tags::RawElement;
 pub use stream::{Action, Stream, StreamSettings, TlsPolicy};
 pub use stream_error::{StreamCondition, StreamError};
 pub use timestamp::Timestamp;

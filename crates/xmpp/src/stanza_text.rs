@@ -4,6 +4,7 @@ use crate::element::Element;
 use crate::jid::{FullJid, Jid};
 use crate::parser::{Parser, ParserLimits, XmlEvent};
 use crate::stanza::{Stanza, StanzaFault};
+use crate::start_tags::{self, RawElement};
 
 /// A client's stream header. The parser reads it before a standalone stanza, so that the stream's namespaces are in scope.
 const HEADER: &[u8] = b"<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' version='1.0'>";
@@ -58,6 +59,16 @@ pub fn element(text: &[u8]) -> Result<Element, NoStanza> {
             Err(error) => return Err(NoStanza(format!("{error:?}"))),
         }
     }
+}
+
+/// Finds the elements that [`Element::write`] has written one after the other. That is far quicker than a parse, but does not
+/// validate them, so the text must not come from a client.
+pub fn split(written: &str) -> Result<Vec<RawElement<'_>>, NoStanza> {
+    let elements: Vec<RawElement<'_>> = start_tags::elements(written).collect();
+    if elements.iter().map(|element| element.xml.len()).sum::<usize>() != written.len() {
+        return Err(NoStanza("an incomplete element".to_owned()));
+    }
+    Ok(elements)
 }
 
 #[cfg(test)]

@@ -4,29 +4,33 @@
 use std::borrow::Cow;
 
 use crate::content::Payload;
+use crate::element::write_plain_attribute;
 use crate::{Element, Fragment, ns, stanza_text};
 
 /// An element as it was written, in the content of a stanza.
 #[derive(Clone, Copy)]
-pub(crate) struct RawElement<'a> {
+pub struct RawElement<'a> {
+    /// The whole element.
     pub xml: &'a str,
     /// The start tag, without its angle brackets and the slash of an empty element.
     tag: &'a str,
     name: &'a str,
     namespace: &'a str,
-    content: &'a str,
+    /// What stands between the start tag and the end tag.
+    pub content: &'a str,
 }
 
 impl<'a> RawElement<'a> {
+    /// The same as [`Element::attribute`].
     pub fn attribute(&self, name: &str) -> Option<Cow<'a, str>> {
         attribute(self.tag, name)
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.content.is_empty()
     }
 
-    pub fn children(&self) -> impl Iterator<Item = RawElement<'a>> + use<'a> {
+    pub(crate) fn children(&self) -> impl Iterator<Item = RawElement<'a>> + use<'a> {
         elements(self.content)
     }
 
@@ -38,7 +42,21 @@ impl<'a> RawElement<'a> {
         quick_xml::escape::unescape(self.content).unwrap_or_default()
     }
 
-    pub fn parse(&self) -> Option<Element> {
+    /// The children. Each declares its namespace, so that it fits into any parent.
+    pub fn standalone_children(&self) -> Vec<String> {
+        let inherited = self.attribute("xmlns").unwrap_or(ns::CLIENT.into());
+        let standalone = |child: RawElement<'_>| {
+            let (start, rest) = child.xml.split_at("<".len() + child.name.len());
+            let mut out = start.to_owned();
+            if !rest.starts_with(" xmlns='") {
+                write_plain_attribute(&mut out, "xmlns", &inherited);
+            }
+            out + rest
+        };
+        self.children().map(standalone).collect()
+    }
+
+    pub(crate) fn parse(&self) -> Option<Element> {
         stanza_text::element(self.xml.as_bytes()).ok()
     }
 }
@@ -149,6 +167,28 @@ mod tests {
                 (element.name(), element.namespace(), element.text().into(), element.attribute("id").map(Cow::from))
             });
             prop_assert_eq!(Vec::from_iter(found), Vec::from_iter(expected));
+        }
+
+        #[test]
+        fn split_elements_and_their_children_have_the_bytes_that_a_writer_gives(
+            parents in prop::collection::vec(prop::collection::vec(any_element(), 0..4), 1..4),
+            namespace in "urn:[xy]|jabber:client",
+        ) {
+            let parent = |children| Element::new("p", &namespace).with("id", " xmlns='>").with_children(children);
+            let parents: Vec<Element> = parents.into_iter().map(parent).collect();
+            let written = Fragment::of(&parents);
+
+            let found = stanza_text::split(written.as_str()).unwrap();
+            prop_assert_eq!(found.len(), parents.len());
+            for (raw, parent) in found.into_iter().zip(&parents) {
+                prop_assert_eq!(raw.xml, parent.to_string());
+
+                let expected = parent.children().map(|child| Fragment::standalone(child).as_str().to_owned());
+                prop_assert_eq!(raw.standalone_children(), Vec::from_iter(expected));
+            }
+
+            let truncated = &written.as_str()[..written.as_str().len() - 1];
+            prop_assert!(stanza_text::split(truncated).is_err());
         }
 
         #[test]

@@ -177,6 +177,8 @@ pub enum Search {
     IdleFor(u32),
     /// Finds the rooms that the given account has created. Only older nodes ask this, since feature level 7.
     CreatedBy(BareJid),
+    /// Finds the rooms in which a request to join waits. Since feature level 22.
+    WithJoinRequests,
 }
 
 /// The filter and the page for an administrator's list of bound sessions.

@@ -57,6 +57,7 @@ impl Shard {
                 Some(FoundRoom { affiliation, nicks, ..FoundRoom::new(room.jid()) })
             }
             Search::CreatedBy(account) => room.is_created_by(account).then(|| FoundRoom::new(room.jid())),
+            Search::WithJoinRequests => room.has_waiting_requests().then(|| FoundRoom::new(room.jid())),
             Search::IdleFor(days) => {
                 Some(FoundRoom { used: Some(room.idle_for(*days, now, gaps)?), ..FoundRoom::new(room.jid()) })
             }

@@ -148,6 +148,7 @@ fn a_request_to_all_shards_survives_its_encoding() {
         RequestKind::DescribeRoomPage(WhichRooms::new("r@c".to_owned(), 201)),
         RequestKind::DescribeRoomPage(WhichRooms { after: String::new(), max: 7, messages_since: Some(Timestamp(0)) }),
         RequestKind::DescribeRooms(Some(bare("r@c"))),
+        RequestKind::Search(Search::WithJoinRequests),
         RequestKind::Search(Search::Of(bare("a@h"))),
         RequestKind::Search(Search::IdleFor(30)),
         RequestKind::Hits(Box::new(HitsRequest { room: bare("r@c"), words: "tea".into(), before: Some("7".into()), max: 20 })),

@@ -125,6 +125,13 @@ impl JoinRequest {
     }
 }
 
+impl Room {
+    /// Whether a request to join waits for an answer.
+    pub fn has_waiting_requests(&self) -> bool {
+        self.existing.as_deref().is_some_and(|existing| existing.waiting_requests().next().is_some())
+    }
+}
+
 impl RoomState {
     /// The request of an account, in either spelling of its domain.
     pub(crate) fn request_of(&self, account: &BareJid) -> Option<&JoinRequest> {

@@ -197,7 +197,7 @@ protocol::requests! {
     "import_room": room_moves::ImportRoom => room_moves::RoomImport as "room_import";
     "import_messages": room_moves::ImportMessages => RoomChanged as "room_changed";
     "export_many": exports::ExportMany => exports::FirstPages as "first_pages", max LARGE_BYTES_MAX;
-    "find_join_requests": exports::FindJoinRequests => exports::RoomsWithRequests as "rooms_with_requests";
+    "find_join_requests": exports::FindJoinRequests => Page<exports::RoomWithRequests> as "rooms_with_requests";
     "export_room": room_moves::ExportRoom => Exported as "exported", max LARGE_BYTES_MAX;
 }
 

@@ -13,7 +13,7 @@ use conclave_muc::service_request::{ServiceRequest, invitation_from};
 use conclave_node::sessions::hub::Hub;
 use conclave_node::sessions::session::proxy_requests::ask_as;
 use conclave_xmpp::{
-    BareJid, Condition, Element, Feature, Head, Jid, Message, MessageKind, Stanza, StanzaError, ns, stanza_text,
+    BareJid, Condition, Element, Feature, Head, Jid, Message, MessageKind, RawElement, Stanza, StanzaError, ns, stanza_text,
 };
 use tokio::time::{Instant, sleep};
 
@@ -32,6 +32,14 @@ pub enum NotDone {
     Refused { condition: Condition, text: String },
     /// No valid response arrived, so the outcome is unknown.
     Unknown(String),
+}
+
+/// The payloads of a response, as the home has written them.
+#[derive(PartialEq, Eq, Debug)]
+pub(super) struct UnparsedPayloads {
+    /// Those of the messages before the IQ result, joined.
+    pub of_messages: String,
+    pub of_result: String,
 }
 
 impl NotDone {
@@ -102,11 +110,25 @@ async fn retry_while_busy<T, F: Future<Output = Result<T, NotDone>>>(attempt: im
 /// Sends a request that holds only parsed XML, and may be repeated. Retries while the home is unreachable or says `wait`. Returns
 /// the payloads of all stanzas of the response. The home counts a write as part of an import.
 pub async fn ask_with_retries(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Result<Vec<Element>, NotDone> {
+    read_with_retries(hub, room, request, payloads).await
+}
+
+/// Like [`ask_with_retries`], for a large response that the node only passes on.
+pub(super) async fn ask_unparsed(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Result<UnparsedPayloads, NotDone> {
+    read_with_retries(hub, room, request, unparsed_payloads).await
+}
+
+async fn read_with_retries<T>(
+    hub: &Arc<Hub>,
+    room: &BareJid,
+    request: &ServiceRequest,
+    read: fn(&[u8], &BareJid) -> Result<T, NotDone>,
+) -> Result<T, NotDone> {
     let deadline = Instant::now() + RETRIES_MAX;
     loop {
         let kind = RequestKind::Room(room.clone(), request.stanza_with_id(room, IMPORT_ID).into());
         let answer = ask_as(hub, &service_of(room), hub.shard_of(room), kind).await;
-        match payloads(&answer.map_err(|cause| NotDone::Unknown(cause.to_string()))?, room) {
+        match read(&answer.map_err(|cause| NotDone::Unknown(cause.to_string()))?, room) {
             // Checkpoints can take longer than the command waits for a response, so the command retries.
             Err(why) if why.is_busy() => return Err(why),
             Err(NotDone::Unknown(_) | NotDone::Refused { condition: Condition::ResourceConstraint, .. })
@@ -121,10 +143,27 @@ pub async fn ask_with_retries(hub: &Arc<Hub>, room: &BareJid, request: &ServiceR
 
 fn payloads(answer: &[u8], room: &BareJid) -> Result<Vec<Element>, NotDone> {
     let stanzas = stanza_text::elements(answer).ok().filter(|stanzas| stanzas.last().is_some_and(|last| last.name() == "iq"));
-    let unread = "the room's home sent no valid response; check whether the room exists with `conclave room show`";
-    let stanzas = stanzas.ok_or_else(|| NotDone::Unknown(unread.to_owned()))?;
+    let stanzas = stanzas.ok_or_else(invalid_response)?;
     let payloads: Vec<Element> = stanzas.into_iter().flat_map(Element::into_children).collect();
     refusal(&payloads, room).map_or(Ok(payloads), Err)
+}
+
+fn unparsed_payloads(answer: &[u8], room: &BareJid) -> Result<UnparsedPayloads, NotDone> {
+    let mut stanzas = str::from_utf8(answer).ok().and_then(|text| stanza_text::split(text).ok()).unwrap_or_default();
+    let is_result =
+        |stanza: &RawElement<'_>| stanza.xml.starts_with("<iq ") && stanza.attribute("type").as_deref() == Some("result");
+    let Some(result) = stanzas.pop().filter(is_result) else {
+        return Err(payloads(answer, room).err().unwrap_or_else(invalid_response));
+    };
+
+    Ok(UnparsedPayloads {
+        of_messages: Vec::from_iter(stanzas.iter().map(|message| message.content)).concat(),
+        of_result: result.content.to_owned(),
+    })
+}
+
+fn invalid_response() -> NotDone {
+    NotDone::Unknown("the room's home sent no valid response; check whether the room exists with `conclave room show`".to_owned())
 }
 
 /// Sends an invitation to an account, in the name of the room. Returns whether any session of the account received it.
@@ -203,6 +242,22 @@ mod tests {
 
         let stalled: Result<(), _> = retry_while_busy(|| ready(Err(busy.clone()))).await;
         assert!(matches!(stalled.unwrap_err().reason(), Reason::Unavailable));
+    }
+
+    #[test]
+    fn only_a_complete_result_is_passed_on_unparsed() {
+        let read = |answer: &str| unparsed_payloads(answer.as_bytes(), &BareJid::parse("r@c").unwrap());
+        let messages = "<message to='c'><a>1</a></message><message to='c'><b/></message>";
+
+        let whole = read(&format!("{messages}<iq to='c' type='result'><fin/></iq>"));
+        assert_eq!(whole, Ok(UnparsedPayloads { of_messages: "<a>1</a><b/>".to_owned(), of_result: "<fin/>".to_owned() }));
+
+        let absent = "<error type='cancel' by='c'><item-not-found xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error>";
+        assert_eq!(read(&format!("<iq to='c' type='error'><a type='result'/>{absent}</iq>")), Err(NotDone::NoRoom));
+
+        for incomplete in ["", messages, "<iq to='c' type='result'><fin/>"] {
+            assert_eq!(read(incomplete), Err(invalid_response()), "{incomplete}");
+        }
     }
 
     #[test]

@@ -90,6 +90,7 @@ pub(super) fn encode_request(request: &Request) -> proto::Request {
         RequestKind::DescribeRoomPage(_) => To::Rooms(String::new()),
         RequestKind::Search(Search::Of(account)) => To::RoomsOf(account.to_string()),
         RequestKind::Search(Search::IdleFor(days)) => To::IdleRooms(*days),
+        RequestKind::Search(Search::WithJoinRequests) => To::RoomsWithJoinRequests(true),
         RequestKind::Search(Search::CreatedBy(account)) => To::RoomsCreatedBy(account.to_string()),
         RequestKind::Sessions(WhichSessions { of, after, max }) => To::Sessions(proto::WhichSessions {
             of: of.as_ref().map(ToString::to_string),
@@ -203,6 +204,7 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
         From::Rooms(room) => RequestKind::DescribeRooms((!room.is_empty()).then(|| BareJid::from_stored(&room))),
         From::RoomsOf(account) => RequestKind::Search(Search::Of(BareJid::from_stored(&account))),
         From::IdleRooms(days) => RequestKind::Search(Search::IdleFor(days)),
+        From::RoomsWithJoinRequests(_) => RequestKind::Search(Search::WithJoinRequests),
         From::RoomsCreatedBy(account) => RequestKind::Search(Search::CreatedBy(BareJid::from_stored(&account))),
         From::Sessions(which) => {
             let of = which

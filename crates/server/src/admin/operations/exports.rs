@@ -4,15 +4,19 @@
 use std::time::Duration;
 
 use conclave_accounts::features::export::ExportCursor;
-use futures_util::{StreamExt, TryStreamExt, stream};
+use conclave_cluster::delivery::request::Search;
+use conclave_xmpp::Feature;
+use futures_util::future::{try_join, try_join_all};
+use futures_util::{StreamExt, stream};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
 
 use super::account_moves::ExportAccount;
 use super::accounts::UserExport;
-use super::join_requests::RoomRequests;
+use super::in_time;
 use super::room_moves::ExportRoom;
-use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, Exported, Operation, Query};
+use crate::admin::pages::{page, row};
+use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, Exported, Operation, Page, Query};
 
 /// The maximum number of names in a request. So many of the longest addresses fit into one.
 pub const EXPORT_NAMES_MAX: usize = 40;
@@ -26,8 +30,8 @@ const PAGES_BYTES_MAX: usize = 6 * 1024 * 1024;
 /// A response has what was read within this time. A command waits for 30 s.
 const READ_MAX: Duration = Duration::from_secs(10);
 
-/// How many pages of an account follow the `next` of its contacts: the storage, and the start of the archive.
-const FURTHER_PAGES: usize = 2;
+/// The pages that follow the contacts of every account, by their `next`.
+const AFTER_CONTACTS: [ExportCursor; 2] = [ExportCursor::Storage, ExportCursor::Archive(0)];
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -68,7 +72,10 @@ impl Operation for ExportMany {
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<FirstPages> {
-        check_count(&self.names)?;
+        if self.names.len() > EXPORT_NAMES_MAX {
+            return Err(AdminError::invalid(format!("a request takes at most {EXPORT_NAMES_MAX} names")));
+        }
+
         let kind = self.kind;
         let mut read = stream::iter(self.names).map(|name| first_pages(kind, name, context)).buffered(ABREAST);
 
@@ -96,61 +103,45 @@ async fn first_pages(kind: ExportKind, name: String, context: &AdminContext<'_>)
     pages.unwrap_or_default()
 }
 
+/// Asks for all pages at once, so that they share the home's read barrier.
 async fn of_account(first: ExportAccount, with_offline: bool, context: &AdminContext<'_>) -> AdminResult<Vec<Exported>> {
     let name = first.name.clone();
-    let page = |page| UserExport { name: name.clone(), page: Some(page) }.run(context);
+    let page = |cursor: ExportCursor| UserExport { name: name.clone(), page: Some(cursor.to_string()) }.run(context);
+    let cursors = with_offline.then_some(ExportCursor::Offline).into_iter().chain(AFTER_CONTACTS);
+    let further = try_join_all(cursors.map(page));
 
-    let contacts = first.run(context).await?;
-    let mut next = contacts.next.clone();
-    let mut pages = vec![contacts];
-    if with_offline {
-        pages.push(page(ExportCursor::Offline.to_string()).await?);
-    }
-
-    for _ in 0..FURTHER_PAGES {
-        let Some(cursor) = next else { break };
-        let further = page(cursor).await?;
-        next = further.next.clone();
-        pages.push(further);
-    }
+    let (contacts, mut pages) = try_join(first.run(context), further).await?;
+    pages.insert(0, contacts);
     Ok(pages)
 }
 
 async fn of_room(room: String, context: &AdminContext<'_>) -> AdminResult<Vec<Exported>> {
-    let head = ExportRoom { room: room.clone(), page: None }.run(context).await?;
-    let archive = ExportRoom { room, page: Some(String::new()) }.run(context).await?;
-    Ok(vec![head, archive])
+    let page = |page| ExportRoom { room: room.clone(), page }.run(context);
+    try_join_all([None, Some(String::new())].map(page)).await
 }
 
-/// Finds those of these rooms in which requests to join wait. An export omits the requests.
+/// Lists the rooms in which requests to join wait. An export omits the requests.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FindJoinRequests {
-    pub rooms: Vec<String>,
+    pub after: Option<String>,
 }
 
 #[derive(Serialize, Deserialize)]
-pub struct RoomsWithRequests {
-    pub rooms: Vec<String>,
+pub struct RoomWithRequests {
+    pub room: String,
 }
+
+row!(RoomWithRequests.room in "rooms");
 
 impl Query for FindJoinRequests {
-    async fn read(self, context: &AdminContext<'_>) -> AdminResult<RoomsWithRequests> {
-        check_count(&self.rooms)?;
-        let asked = stream::iter(self.rooms).map(|room| if_requested(room, context)).buffered(EXPORT_NAMES_MAX);
-        let found: Vec<Option<String>> = asked.try_collect().await?;
-        Ok(RoomsWithRequests { rooms: found.into_iter().flatten().collect() })
-    }
-}
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<RoomWithRequests>> {
+        // No request can wait yet, and an older home would refuse the search.
+        if !context.node().hub.service().has(Feature::JoinRequests) {
+            return Ok(Page { rows: Vec::new(), more: false });
+        }
 
-async fn if_requested(room: String, context: &AdminContext<'_>) -> AdminResult<Option<String>> {
-    let waiting = RoomRequests { room: room.clone(), after: None }.run(context).await?;
-    Ok((!waiting.rows.is_empty()).then_some(room))
-}
-
-fn check_count(names: &[String]) -> AdminResult<()> {
-    if names.len() > EXPORT_NAMES_MAX {
-        return Err(AdminError::invalid(format!("a request takes at most {EXPORT_NAMES_MAX} names")));
+        let found = in_time(context.rooms().search(Search::WithJoinRequests)).await?;
+        Ok(page(found.into_iter().map(|found| RoomWithRequests { room: found.jid }), self.after.as_deref()))
     }
-    Ok(())
 }

@@ -9,13 +9,13 @@ use conclave_muc::archive::Retention;
 use conclave_muc::moving::{ArchivePage, ImportMark, ImportPlan, LIVE_MARK, LaterDecisions, OLDER_MARK, RoomHead};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::{Node, ticks};
-use conclave_xmpp::{BareJid, Condition, Element, Feature, Fragment, Timestamp, stanza_text};
+use conclave_xmpp::{BareJid, Condition, Element, Feature, Timestamp, stanza_text};
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
 use super::account_moves::LoginSource;
 use super::in_time;
-use crate::admin::room_actions::{NotDone, ask_with_retries};
+use crate::admin::room_actions::{NotDone, ask_unparsed, ask_with_retries};
 use crate::admin::rooms::Rooms;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Exported, Operation, Query, Reason, RoomChanged, changes};
 
@@ -337,16 +337,23 @@ impl Operation for ExportRoom {
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Exported> {
         let node = context.node();
         let room = node.domains().room(&self.room)?;
-        let exported = |elements: &[Element], next| Exported { xml: Fragment::of(elements).as_str().to_owned(), next };
-        let Some(after) = self.page else { return Ok(exported(&ask(node, &room, &ServiceRequest::ReadHead).await?, None)) };
-        let request = ServiceRequest::ReadArchive(Some(after).filter(|after| !after.is_empty()));
-        let page = match ask_with_retries(&node.hub, &room, &request).await {
-            // The room has never archived a message.
-            Err(NotDone::Refused { condition: Condition::ServiceUnavailable, .. }) => Some(ArchivePage::default()),
-            answer => ArchivePage::read(answer.map_err(|why| why.refusal(&room))?.into_iter()),
+        let Some(after) = self.page else {
+            let head = ask_unparsed(&node.hub, &room, &ServiceRequest::ReadHead).await.map_err(|why| why.refusal(&room))?;
+            return Ok(Exported { xml: head.of_result, next: None });
         };
-        let page = page.ok_or_else(|| AdminError::unavailable(format!("{room}: the home sent an incomplete page")))?;
-        Ok(exported(&page.results, page.next))
+
+        let request = ServiceRequest::ReadArchive(Some(after).filter(|after| !after.is_empty()));
+        let page = match ask_unparsed(&node.hub, &room, &request).await {
+            // The room has never archived a message.
+            Err(NotDone::Refused { condition: Condition::ServiceUnavailable, .. }) => {
+                return Ok(Exported { xml: String::new(), next: None });
+            }
+            answer => answer.map_err(|why| why.refusal(&room))?,
+        };
+
+        let end = stanza_text::element(page.of_result.as_bytes()).ok().and_then(|fin| ArchivePage::read(std::iter::once(fin)));
+        let end = end.ok_or_else(|| AdminError::unavailable(format!("{room}: the home sent an incomplete page")))?;
+        Ok(Exported { xml: page.of_messages, next: end.next })
     }
 }
 

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use conclave_accounts::features::export::{ExportCursor, ExportPage};
-use conclave_muc::moving::{ArchivePage, RoomHead};
-use conclave_xmpp::{BareJid, Element, stanza_text};
+use conclave_muc::moving::ArchivePage;
+use conclave_xmpp::{BareJid, RawElement, stanza_text};
 use indicatif::ProgressBar;
 
 use super::folder::{self, ACCOUNTS, NewFile, check_unused};
@@ -76,8 +76,8 @@ pub fn run(asked: &ExportArgs, out: &mut impl Write) -> Result<(), CliError> {
 
 fn export(asked: &ExportArgs, terms: &ImportTerms, report: &Report) -> Result<(), CliError> {
     note_groups_and_bans(&asked.node, report)?;
-    let rooms = persistent_rooms(&asked.node, report)?;
-    note_join_requests(&asked.node, &rooms, report)?;
+    persistent_rooms(&asked.node, report)?;
+    note_join_requests(&asked.node, report)?;
     report.check_losses(asked.accept_loss, "nothing was exported, because data would be lost")?;
 
     let disk = NodeDisk::of(&asked.node)?;
@@ -112,13 +112,11 @@ fn note_groups_and_bans(node: &WhichNode, report: &Report) -> Result<(), CliErro
     Ok(())
 }
 
-fn note_join_requests(node: &WhichNode, rooms: &[String], report: &Report) -> Result<(), CliError> {
-    in_parallel(rooms.chunks(EXPORT_NAMES_MAX), |rooms| {
-        for room in obtain(node, &FindJoinRequests { rooms: rooms.to_vec() })?.rooms {
-            report.note(Remark::Loss, room, "requests to join; `conclave room requests` shows them");
-        }
-        Ok(())
-    })
+fn note_join_requests(node: &WhichNode, report: &Report) -> Result<(), CliError> {
+    for row in listing::all(node, |after| FindJoinRequests { after })? {
+        report.note(Remark::Loss, row.room, "requests to join; `conclave room requests` shows them");
+    }
+    Ok(())
 }
 
 /// The pages of one account or room.
@@ -227,22 +225,26 @@ fn export_rooms(asked: &ExportArgs, disk: &NodeDisk, report: &Report) -> Result<
     })
 }
 
+/// The node has written the elements as the file needs them, so they are copied without a parse.
 fn export_room(asked: &ExportArgs, disk: &NodeDisk, room: &str, mut pages: Pages<'_>) -> Result<u64, Failure> {
-    let mut read = |page| parsed(pages.next(&ExportRoom { room: room.to_owned(), page })?);
-    let head = read(None)?.results;
-    let head = RoomHead::of(BareJid::from_stored(room), head.into_iter().flat_map(Element::into_children))?;
+    let mut read = |page| pages.next(&ExportRoom { room: room.to_owned(), page });
+    let answer = read(None)?.xml;
+    let queries = stanza_text::split(&answer).map_err(|fault| fault.0)?;
+    let head: Vec<String> = queries.iter().flat_map(RawElement::standalone_children).collect();
+    if head.is_empty() {
+        return Err("the room's configuration form is missing".to_owned().into());
+    }
 
-    let mut writer = RoomWriter::create(&asked.folder, &head, disk)?;
+    let mut writer = RoomWriter::without_head(&asked.folder, &BareJid::from_stored(room), None, disk)?;
+    head.iter().try_for_each(|element| writer.push_written(element))?;
     let messages = writer.push_archive(|after| read(Some(after.unwrap_or_default())))?;
+
     writer.finish()?.keep_unsynced()?;
     Ok(messages)
 }
 
 /// See [`ExportRoom::page`].
 pub(super) fn read_page(node: &WhichNode, room: &BareJid, page: Option<String>) -> Result<ArchivePage, Failure> {
-    parsed(ask(node, &ExportRoom { room: room.to_string(), page })?)
-}
-
-fn parsed(Exported { xml, next }: Exported) -> Result<ArchivePage, Failure> {
+    let Exported { xml, next } = ask(node, &ExportRoom { room: room.to_string(), page })?;
     Ok(ArchivePage { results: stanza_text::elements(xml.as_bytes()).map_err(|fault| fault.0)?, next })
 }

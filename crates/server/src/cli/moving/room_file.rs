@@ -4,10 +4,11 @@ use std::path::Path;
 
 use conclave_muc::moving::{ArchivePage, NS, RoomHead};
 use conclave_xmpp::parser::DocumentError;
-use conclave_xmpp::{BareJid, Element, Timestamp, ns};
+use conclave_xmpp::{BareJid, Element, Fragment, Timestamp, ns, stanza_text};
 
 use super::Failure;
 use super::folder::{self, NewFile, ROOMS, XmlFile};
+use crate::admin::Exported;
 use crate::admin::call::CliError;
 use crate::cli::bulk::NodeDisk;
 
@@ -73,19 +74,32 @@ impl RoomReader {
 impl RoomWriter {
     /// Begins the file of a room below `folder`.
     pub fn create(folder: &Path, head: &RoomHead, disk: &NodeDisk) -> Result<RoomWriter, CliError> {
-        let mut start = String::from("<?xml version='1.0' encoding='UTF-8'?>\n");
-        let time = head.time.map(|time| time.to_string());
-        Element::new("room", NS).with("jid", head.jid.as_str()).with_some("time", time.as_deref()).write_start(&mut start, "");
-        let mut writer = RoomWriter(NewFile::create(&folder.join(ROOMS), &head.jid, disk)?);
-        writer.0.write(&start)?;
+        let mut writer = RoomWriter::without_head(folder, &head.jid, head.time, disk)?;
         head.elements().try_for_each(|element| writer.push(element))?;
         Ok(writer)
     }
 
+    /// The caller must push the elements of the head first. For `time`, see [`RoomHead::time`].
+    pub fn without_head(folder: &Path, room: &BareJid, time: Option<Timestamp>, disk: &NodeDisk) -> Result<RoomWriter, CliError> {
+        let mut start = String::from("<?xml version='1.0' encoding='UTF-8'?>\n");
+        let time = time.map(|time| time.to_string());
+        Element::new("room", NS).with("jid", room.as_str()).with_some("time", time.as_deref()).write_start(&mut start, "");
+
+        let mut file = NewFile::create(&folder.join(ROOMS), room, disk)?;
+        file.write(&start)?;
+        Ok(RoomWriter(file))
+    }
+
     pub fn push(&mut self, element: &Element) -> Result<(), CliError> {
-        let mut line = String::from("\n");
-        element.write(&mut line, NS);
-        self.0.write(&line)
+        let mut written = String::new();
+        element.write(&mut written, NS);
+        self.push_written(&written)
+    }
+
+    /// `element` must declare its namespace.
+    pub fn push_written(&mut self, element: &str) -> Result<(), CliError> {
+        self.0.write("\n")?;
+        self.0.write(element)
     }
 
     pub fn keep(self) -> Result<(), CliError> {
@@ -97,13 +111,16 @@ impl RoomWriter {
         Ok(self.0)
     }
 
-    /// Writes an archive of Conclave. `page` reads it after a stanza id. Returns the number of messages.
-    pub fn push_archive(&mut self, mut page: impl FnMut(Option<String>) -> Result<ArchivePage, Failure>) -> Result<u64, Failure> {
+    /// Copies an archive of Conclave. `page` reads it after a stanza id. Returns the number of messages.
+    pub fn push_archive(&mut self, mut page: impl FnMut(Option<String>) -> Result<Exported, Failure>) -> Result<u64, Failure> {
         let (mut after, mut messages) = (None, 0);
         loop {
-            let ArchivePage { results, next } = page(after)?;
-            results.iter().try_for_each(|result| self.push(result))?;
-            (after, messages) = (next, messages + results.len() as u64);
+            let Exported { xml, next } = page(after)?;
+            let results = stanza_text::split(&xml).map_err(|fault| fault.0)?;
+            results.iter().try_for_each(|result| self.push_written(result.xml))?;
+            messages += results.len() as u64;
+
+            after = next;
             if after.is_none() {
                 return Ok(messages);
             }
@@ -118,8 +135,10 @@ pub(in crate::cli) fn write(
     disk: &NodeDisk,
     page: impl Fn(Option<String>) -> Result<ArchivePage, Failure>,
 ) -> Result<u64, Failure> {
+    let written = |ArchivePage { results, next }| Exported { xml: Fragment::of(&results).as_str().to_owned(), next };
+
     let mut writer = RoomWriter::create(folder, head, disk)?;
-    let messages = writer.push_archive(page)?;
+    let messages = writer.push_archive(|after| page(after).map(written))?;
     writer.keep()?;
     Ok(messages)
 }

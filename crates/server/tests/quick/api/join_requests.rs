@@ -29,6 +29,7 @@ fn commands_answer_a_user_of_the_site_and_one_of_another_server() {
     assert!(bridge.until("code='101'").contains("to='eve@bridge.localhost'"));
     run("room decline hall user").success();
     user.until("was declined");
+    run(&export).success();
 
     assert!(run("room approve hall user").failure().contains("no such request is waiting"));
     assert!(run("room affiliations hall").success().starts_with("eve@bridge.localhost: member, with the nick Eve"));
