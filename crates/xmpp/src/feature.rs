@@ -342,6 +342,8 @@ features! {
     RecentRooms = 22,
     /// A search in many rooms.
     RoomSearches = 22,
+    /// One question for all copies of a dead node's sessions, and a restarted node that is ready only after their adoption.
+    PromptAdoption = 22,
 }
 
 impl Feature {

@@ -1,5 +1,6 @@
 //! A standby adopts the sessions of a dead process, as `Adoptions` decides.
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use conclave_cluster::journal::adoption::{self, Adoptions};
@@ -18,7 +19,7 @@ impl Process {
                 adoptions.tried(orphan, outcome);
             }
 
-            self.cluster.tasks.sleep(adoption::look_every(self.cluster.grace()).as_millis() as u64).await;
+            self.cluster.tasks.sleep(adoptions.look_every(self.cluster.grace()).as_millis() as u64).await;
         }
     }
 
@@ -26,7 +27,11 @@ impl Process {
         let lives = self.cluster.shards[0].borrow().lives_for(self.node);
         let journals = self.journals.borrow();
         let has_home = |shard| self.with_edge(shard, |edge, _| edge.is_subscribed());
-        adoptions.due(&journals.orphans(&lives, self.me()), has_home, self.cluster.grace(), self.cluster.tasks.elapsed())
+
+        // A simulated standby has no proof of an exit, so that its adoptions race with the holder's return.
+        let orphans = journals.orphans(&lives, &BTreeMap::new(), self.me());
+        let due = adoptions.due(&orphans, has_home, self.cluster.grace(), self.cluster.tasks.elapsed());
+        due.into_iter().map(|due| due.wanted).collect()
     }
 
     async fn adopt_orphan(self: &Rc<Self>, orphan: &Wanted) -> Result<(), NotResumed> {

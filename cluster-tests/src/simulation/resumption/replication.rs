@@ -182,7 +182,7 @@ impl Replicator {
     fn send(&mut self, process: &Rc<Process>, next: &NextBatch, now: Duration) {
         let (batch, marks) = process.journal.batch(next);
         let bytes = encode(&batch);
-        let from = HolderId { incarnation: process.me(), process: process.id };
+        let from = HolderId { incarnation: process.me(), process: process.id, start: process.id };
         let last = self.last;
         let timeout = now + self.driver.sending(&batch, bytes.len(), now);
         let standby = self.standby.get_or_insert_with(|| process.cluster.process(next.standby.node));

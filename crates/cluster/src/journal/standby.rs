@@ -6,7 +6,7 @@ use std::time::Duration;
 use conclave_xmpp::Session;
 use conclave_xmpp::backlog::Outgoing;
 
-use super::adoption::Orphan;
+use super::adoption::{HolderEnd, Orphan, PeerProcess};
 use super::fetch::{Given, Wanted};
 use super::{Batch, Journal};
 use crate::planted::{self, Bug};
@@ -28,6 +28,8 @@ pub struct Journals(BTreeMap<u64, Held>);
 pub struct Held {
     journal: Journal,
     of: Incarnation,
+    /// See [`HolderId::start`].
+    start: u64,
     /// This node's incarnation when it began to store the journal. A different incarnation now means that this node was declared
     /// dead meanwhile. The holder may then have chosen another standby, so the journal may be stale.
     by: Incarnation,
@@ -45,6 +47,8 @@ pub struct HolderId {
     pub incarnation: Incarnation,
     /// The holder's process, which can outlast an incarnation.
     pub process: u64,
+    /// How many times the holder's node has started, including the start of that process.
+    pub start: u64,
 }
 
 /// Identifies a batch in the whole cluster.
@@ -68,13 +72,14 @@ pub enum Refusal {
 impl Journals {
     /// Stores a batch from `holder`. `last` is the previous batch of the same stream, if there is one.
     pub fn apply(&mut self, holder: HolderId, last: Option<BatchId>, batch: Batch, me: Incarnation) -> Result<BatchId, Refusal> {
-        let HolderId { incarnation: of, process } = holder;
+        let HolderId { incarnation: of, process, start } = holder;
         let held = self.0.get(&process).map(|held| held.journal.number());
         let number = batch.number;
 
         match last {
             None if held.is_none_or(|held| held < number) => {
-                let empty = Held { journal: Journal::default(), of, by: me, given: BTreeSet::new(), adopted: BTreeSet::new() };
+                let empty =
+                    Held { journal: Journal::default(), of, start, by: me, given: BTreeSet::new(), adopted: BTreeSet::new() };
                 self.0.insert(process, empty);
             }
             Some(last) if held == Some(last.number) => {}
@@ -107,14 +112,23 @@ impl Journals {
         found.unwrap_or(Given::Nothing)
     }
 
-    /// The clients' sessions whose holders are dead.
-    pub fn orphans(&self, lives: &Lives, me: Incarnation) -> Vec<Orphan<'_>> {
-        let dead =
-            self.0.values().filter(|held| lives.has_ended(held.of) && held.by == me && !planted::is(Bug::PhonesDieWithTheirNode));
-        let all = dead.flat_map(|held| {
-            held.journal.snapshots.iter().map(|(id, snapshot)| Orphan { holder: held.of, id: *id, header: &snapshot.header })
-        });
-        all.filter(|orphan| orphan.header.has_client()).collect()
+    /// The ids of all sessions that `give` can return for the node `holder`.
+    pub fn sessions_of(&self, holder: u32, me: Incarnation) -> Vec<u64> {
+        let held = self.0.values().filter(|held| held.of.node == holder && held.by == me);
+        held.flat_map(|held| held.journal.snapshots.keys().copied()).collect()
+    }
+
+    /// The clients' sessions whose holders are dead. `processes` has the newest process of each peer, by node.
+    pub fn orphans(&self, lives: &Lives, processes: &BTreeMap<u32, PeerProcess>, me: Incarnation) -> Vec<Orphan<'_>> {
+        let mut orphans = Vec::new();
+        for held in self.0.values().filter(|held| held.by == me && !planted::is(Bug::PhonesDieWithTheirNode)) {
+            let has_exited = processes.get(&held.of.node).is_some_and(|newest| newest.proves_exit_of(held.start));
+            let Some(end) = HolderEnd::of(lives.has_ended(held.of), has_exited) else { continue };
+
+            let of_clients = held.journal.snapshots.iter().filter(|(_, snapshot)| snapshot.header.has_client());
+            orphans.extend(of_clients.map(|(id, snapshot)| Orphan { holder: held.of, end, id: *id, header: &snapshot.header }));
+        }
+        orphans
     }
 
     /// Notes that this node has dropped the snapshot of `orphan`, so that its stanzas still bounce when the journal expires.
@@ -159,7 +173,8 @@ mod tests {
     /// Applies a batch with the sessions 5 and 6.
     fn apply(journals: &mut Journals, last: Option<BatchId>, number: u64, me: Incarnation) -> Result<BatchId, Refusal> {
         let pages = [5, 6].map(|id| (id, Some(snapshot(0).into()))).into();
-        journals.apply(HolderId { incarnation: HOLDER, process: 9 }, last, Batch { number, pages, ..Batch::default() }, me)
+        let holder = HolderId { incarnation: HOLDER, process: 9, start: 3 };
+        journals.apply(holder, last, Batch { number, pages, ..Batch::default() }, me)
     }
 
     #[test]
@@ -172,11 +187,31 @@ mod tests {
     }
 
     #[test]
+    fn a_standby_lists_the_sessions_that_it_would_give() {
+        let mut journals = Journals::default();
+        apply(&mut journals, None, 1, ME).unwrap();
+
+        let listed = [(HOLDER.node, ME), (3, ME), (HOLDER.node, MY_NEXT_LIFE)].map(|(node, me)| journals.sessions_of(node, me));
+        assert_eq!(listed, [vec![5, 6], vec![], vec![]]);
+    }
+
+    #[test]
     fn only_a_dead_holder_leaves_orphans() {
         let mut journals = Journals::default();
         apply(&mut journals, None, 1, ME).unwrap();
-        let orphans = |(does_holder_live, me)| journals.orphans(&Lives::new([(HOLDER, does_holder_live)], 2), me).len();
-        assert_eq!([(false, ME), (true, ME), (false, MY_NEXT_LIFE)].map(orphans), [2, 0, 0]);
+
+        for (does_holder_live, newest_start, me, expected) in [
+            (true, 3, ME, &[][..]),
+            (false, 3, ME, &[HolderEnd::Suspected; 2]),
+            (true, 4, ME, &[HolderEnd::Unrecorded; 2]),
+            (false, 4, ME, &[HolderEnd::Certain; 2]),
+            (false, 4, MY_NEXT_LIFE, &[]),
+        ] {
+            let lives = Lives::new([(HOLDER, does_holder_live)], 2);
+            let processes = [(HOLDER.node, PeerProcess { start: newest_start, is_proven_dead: false })].into();
+            let ends: Vec<_> = journals.orphans(&lives, &processes, me).iter().map(|orphan| orphan.end).collect();
+            assert_eq!(ends, expected);
+        }
     }
 
     #[test]

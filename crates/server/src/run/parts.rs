@@ -96,7 +96,7 @@ pub(super) async fn start(
         ClusterError::Failed(format!("cannot open the archives in {}: {why}", dir.display()))
     })?;
     let (bucket, files_service) = (files::bucket(settings).map_err(ClusterError::Failed)?, FilesService::default());
-    let standby = Standby::default();
+    let standby = Standby::new(settings.elect_on_death);
     let probes = Probes::new(&settings.dir, metrics.alarms.clone(), replicas.clone());
     let forwarding = Forwarding::default();
     let erasure_service = ErasureService::default();

@@ -13,6 +13,7 @@ use conclave_cluster::wire::journal::decode_snapshot;
 use conclave_raft::{Channel, NodeId, Progress, RaftNode, TrackedChannel};
 use conclave_xmpp::{BareJid, Session};
 use futures_util::StreamExt;
+use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -89,6 +90,21 @@ impl Peers {
                 },
             }
         }
+    }
+
+    /// Asks each other living node which sessions of the node `holder` it has as a standby. `None` stands for no answer.
+    pub(super) async fn copies_of(&self, holder: u32) -> Vec<Option<Vec<u64>>> {
+        let me = self.me.borrow().node;
+        let lives = self.meta.borrow().topology().incarnations();
+        let others = lives.nodes().filter(|node| ![me, holder].contains(node));
+
+        let ask = |node| async move {
+            let mut client = self.client(node).ok()?;
+            let copies = timeout(ANSWER_MAX, client.list(wire::Holder { node: holder })).await.ok()?.ok()?;
+            Some(copies.into_inner().sessions)
+        };
+        let calls: Vec<_> = others.map(ask).collect();
+        join_all(calls).await
     }
 
     /// Asks the other nodes for an ended session's XEP-0198 count: how many of the client's stanzas the server has handled.

@@ -1,15 +1,17 @@
 //! The gRPC service of `proto/keeper.proto`. Through it, this node acts as a standby and stores other nodes' journals. The
 //! service also hands out session snapshots and accepts migrated sessions.
 
+use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
 
 use conclave_cluster::Incarnation;
-use conclave_cluster::journal::adoption::{self, Adoptions, Orphan};
+use conclave_cluster::journal::adoption::{self, Adoptions, Due, Orphan, PeerProcess};
 use conclave_cluster::journal::fetch::{Given, NotResumed, Wanted};
 use conclave_cluster::journal::standby::{BatchId, FETCHES_STALL_AFTER, Held, HolderId, Journals, KEPT_BEYOND_GRACE, Refusal};
 use conclave_cluster::wire::journal::{decode, encode_snapshot};
+use conclave_raft::{Caller, PeerState, PeerStatus};
 use conclave_xmpp::{BareJid, Feature, FullJid, Session};
 use futures_util::{Stream, StreamExt};
 use tokio::sync::{mpsc, oneshot};
@@ -47,9 +49,15 @@ struct StandbyState {
     parking: OnceLock<Weak<Parking>>,
     journals: Mutex<Journals>,
     adoptions: Mutex<Adoptions>,
+    /// The setting `elect_on_death`: whether a refused connection proves that a peer's process has exited.
+    trusts_refusals: bool,
 }
 
 impl Standby {
+    pub fn new(elect_on_death: bool) -> Standby {
+        Standby(Arc::new(StandbyState { trusts_refusals: elect_on_death, ..StandbyState::default() }))
+    }
+
     pub fn service(&self) -> KeeperServer<Standby> {
         KeeperServer::new(self.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX)
     }
@@ -59,6 +67,10 @@ impl Standby {
         // `set` cannot fail, because `open` is called only once.
         let _ = self.0.hub.set(Arc::downgrade(hub));
         tasks::spawn(watch_alarm(hub.journal.clone(), hub.metrics.alarms.clone()));
+
+        let standby = self.clone();
+        let help = "Sessions of a dead node of which this node has the only copy, until it has adopted them";
+        hub.metrics.register_count("sessions_to_adopt", help, move || Some(standby.sessions_to_adopt() as u64));
     }
 
     /// Returns a channel that yields sessions as other nodes migrate them here. This node accepts migrations until the receiver
@@ -91,7 +103,7 @@ impl Standby {
         let written = wanted.written;
         let wanted = Wanted { session, holder: wanted.node, moves: wanted.moves, has: wanted.has };
         let given = if wanted.holder != me.node {
-            self.0.journals.locked().give(&wanted, me)
+            self.give_copy(&wanted, me)
         } else if let Some(handle) = hub.sessions.find(&wanted.session).filter(|handle| handle.moves() == Some(wanted.moves)) {
             let gives_back = |written| handle.outbound().with(|backlog| adoption::gives_back(&backlog.whole(), written));
             if written.is_none_or(gives_back) { handle.give(wanted.has).await } else { Given::Refused }
@@ -107,19 +119,54 @@ impl Standby {
         Ok(wire::Given { parcel, is_refused, sent })
     }
 
+    /// This node's copy of a session of another holder.
+    pub(crate) fn give_copy(&self, wanted: &Wanted, me: Incarnation) -> Given {
+        self.0.journals.locked().give(wanted, me)
+    }
+
     /// The sessions of dead nodes that this node must adopt now.
-    pub(super) fn due_orphans(&self, hub: &Hub, now: Duration) -> Vec<Wanted> {
+    pub(super) fn due_orphans(&self, hub: &Hub, now: Duration) -> Vec<Due> {
         let journals = self.0.journals.locked();
-        let orphans = orphans_in(&journals, hub);
+        let orphans = self.orphans_in(&journals, hub);
         self.0.adoptions.locked().due(&orphans, |shard| hub.home_of(shard).is_some(), hub.grace(), now)
+    }
+
+    /// The interval between two calls of `due_orphans`.
+    pub(super) fn look_every(&self, grace: Duration) -> Duration {
+        self.0.adoptions.locked().look_every(grace)
     }
 
     /// Whether this node has yet to adopt sessions of a dead node. They would end if it stopped now.
     pub fn is_adopting(&self) -> bool {
-        let Ok(hub) = self.hub() else { return false };
+        self.sessions_to_adopt() > 0
+    }
+
+    fn sessions_to_adopt(&self) -> usize {
+        let Ok(hub) = self.hub() else { return 0 };
         let journals = self.0.journals.locked();
-        let orphans = orphans_in(&journals, &hub);
-        self.0.adoptions.locked().are_pending(&orphans)
+        let orphans = self.orphans_in(&journals, &hub);
+        self.0.adoptions.locked().pending(&orphans)
+    }
+
+    fn orphans_in<'a>(&self, journals: &'a Journals, hub: &Hub) -> Vec<Orphan<'a>> {
+        let lives = hub.peers.meta.borrow().topology().incarnations();
+        let processes = self.peer_processes(hub);
+        let mut orphans = journals.orphans(&lives, &processes, *hub.peers.me.borrow());
+
+        if !hub.service().has(Feature::Adoption) {
+            // An older holder that has only stalled would end the streams with `conflict`, after which clients do not resume.
+            orphans.retain(|orphan| orphan.header.has_push);
+        }
+        orphans
+    }
+
+    /// The newest process of each peer that this node has met, by node.
+    fn peer_processes(&self, hub: &Hub) -> BTreeMap<u32, PeerProcess> {
+        let process_of = |peer: PeerStatus| {
+            let is_proven_dead = self.0.trusts_refusals && peer.state == PeerState::Dead;
+            Some((u32::try_from(peer.node.0).ok()?, PeerProcess { start: peer.incarnation?, is_proven_dead }))
+        };
+        hub.peers.raft.peers().into_iter().filter_map(process_of).collect()
     }
 
     pub(super) fn adoption_tried(&self, orphan: &Wanted, outcome: Result<(), NotResumed>) {
@@ -132,7 +179,8 @@ impl Standby {
 
     fn apply(&self, node: u32, told: &wire::Told, stream: &mut JournalStream) -> Result<wire::Nothing, Status> {
         let batch = decode(&told.batch).map_err(|undecodable| Status::invalid_argument(undecodable.to_string()))?;
-        let holder = HolderId { incarnation: Incarnation { node, number: told.incarnation }, process: told.process };
+        let incarnation = Incarnation { node, number: told.incarnation };
+        let holder = HolderId { incarnation, process: told.process, start: stream.start };
         let me = *self.hub()?.peers.me.borrow();
         let applied = self.0.journals.locked().apply(holder, stream.last, batch, me);
         stream.last = Some(applied.map_err(|refusal| match refusal {
@@ -176,19 +224,11 @@ impl Standby {
     }
 }
 
-fn orphans_in<'a>(journals: &'a Journals, hub: &Hub) -> Vec<Orphan<'a>> {
-    let lives = hub.peers.meta.borrow().topology().incarnations();
-    let mut orphans = journals.orphans(&lives, *hub.peers.me.borrow());
-    if !hub.service().has(Feature::Adoption) {
-        // An older holder that has only stalled would end the streams with `conflict`, after which clients do not resume.
-        orphans.retain(|orphan| orphan.header.has_push);
-    }
-    orphans
-}
-
 /// An incoming stream of journal batches. Dropping it starts the journal's expiry timer.
 struct JournalStream {
     standby: Standby,
+    /// How many times the holder's node has started.
+    start: u64,
     /// The last journal batch received; `None` before the first batch.
     last: Option<BatchId>,
 }
@@ -207,7 +247,10 @@ impl keeper_server::Keeper for Standby {
 
     async fn keep(&self, request: Request<Streaming<wire::Told>>) -> Result<Response<Self::KeepStream>, Status> {
         let node = caller(&request)?;
-        let (standby, mut stream) = (self.clone(), JournalStream { standby: self.clone(), last: None });
+        let start = request.extensions().get::<Caller>().map_or(u64::MAX, |caller| caller.incarnation);
+
+        let standby = self.clone();
+        let mut stream = JournalStream { standby: self.clone(), start, last: None };
         Ok(Response::new(Box::pin(request.into_inner().map(move |told| standby.apply(node, &told?, &mut stream)))))
     }
 
@@ -219,6 +262,12 @@ impl keeper_server::Keeper for Standby {
 
     async fn give(&self, request: Request<wire::Wanted>) -> Result<Response<wire::Given>, Status> {
         self.give_to(request.into_inner()).await.map(Response::new)
+    }
+
+    async fn list(&self, request: Request<wire::Holder>) -> Result<Response<wire::Copies>, Status> {
+        let me = *self.hub()?.peers.me.borrow();
+        let sessions = self.0.journals.locked().sessions_of(request.into_inner().node, me);
+        Ok(Response::new(wire::Copies { sessions }))
     }
 
     async fn count(&self, request: Request<wire::Ended>) -> Result<Response<wire::Counted>, Status> {

@@ -15,7 +15,11 @@ pub struct MoveWindow {
     unclaimed: Places,
     /// A further quarter, for remote sessions whose stanzas wait.
     urgent: Places,
+    /// A separate window for a standby that adopts from its own copies, so that it takes no place from a client.
+    own_copies: Places,
     bytes: Semaphore,
+    /// The half of `bytes` that those adoptions may take.
+    own_copy_bytes: Semaphore,
 }
 
 struct Places {
@@ -27,7 +31,15 @@ struct Places {
 impl MoveWindow {
     pub(crate) fn new(raft: RaftNode) -> MoveWindow {
         let part = |parts| Places { permits: Semaphore::new(PERMITS / parts), first_in_queue: Mutex::default() };
-        MoveWindow { raft, all: part(1), unclaimed: part(2), urgent: part(4), bytes: Semaphore::new(BYTES_MAX) }
+        MoveWindow {
+            raft,
+            all: part(1),
+            unclaimed: part(2),
+            urgent: part(4),
+            own_copies: part(1),
+            bytes: Semaphore::new(BYTES_MAX),
+            own_copy_bytes: Semaphore::new(BYTES_MAX / 2),
+        }
     }
 
     /// Waits for a place.
@@ -43,6 +55,18 @@ impl MoveWindow {
     /// Waits for a place beside the usual ones.
     pub async fn admit_urgent(&self) -> Option<SemaphorePermit<'_>> {
         self.admit_to(&self.urgent).await
+    }
+
+    /// Waits for a place for an orphan that needs no fetch.
+    pub(crate) async fn admit_own_copy(&self) -> Option<SemaphorePermit<'_>> {
+        let _first = self.own_copies.first_in_queue.lock().await;
+        let width = window::width_for_own_copies(self.raft.answer_time());
+        acquire(&self.own_copies.permits, PERMITS / width).await
+    }
+
+    /// Waits until the queued stanzas of such an orphan fit into their half. Call this before `admit_bytes`.
+    pub(crate) async fn admit_own_copy_bytes(&self, bytes: usize) -> Option<SemaphorePermit<'_>> {
+        acquire(&self.own_copy_bytes, window::weight(bytes)).await
     }
 
     /// Waits until the queued stanzas of a fetched session fit.

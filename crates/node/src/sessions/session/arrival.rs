@@ -8,11 +8,11 @@ use conclave_cluster::delivery::request::{RequestKind, WhichSessions};
 use conclave_cluster::journal::adoption::Adopted;
 use conclave_cluster::journal::arrival::{ARRIVING_MAX, MoveDriver, MoveOutput};
 pub use conclave_cluster::journal::fetch::NotResumed;
-use conclave_cluster::journal::fetch::Wanted;
+use conclave_cluster::journal::fetch::{Given, Wanted};
 use conclave_cluster::journal::questions::Questions;
 use conclave_cluster::journal::{SessionSnapshot, SnapshotHeader, numbers};
 use conclave_xmpp::backlog::Outgoing;
-use conclave_xmpp::{BareJid, Jid};
+use conclave_xmpp::{BareJid, Jid, Session};
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -41,8 +41,14 @@ pub struct Claim {
 
 /// Asks the account's home which node holds a session; `None` if the session is not bound.
 pub async fn locate(hub: &Hub, account: &BareJid, session: u64) -> Result<Option<BoundAt>, NotResumed> {
-    let which = WhichSessions { of: Some(Jid::from(account.clone())), after: None, max: u32::MAX };
-    match hub.ask_own(hub.shard_of(account), RequestKind::Sessions(which)).await {
+    locate_among(hub, Jid::from(account.clone()), session).await
+}
+
+/// Like [`locate`]. If `jid` is the session's full JID, the home need not list the account's other sessions.
+pub(crate) async fn locate_among(hub: &Hub, jid: Jid, session: u64) -> Result<Option<BoundAt>, NotResumed> {
+    let shard = hub.shard_of(&jid.to_bare());
+    let which = WhichSessions { of: Some(jid), after: None, max: u32::MAX };
+    match hub.ask_own(shard, RequestKind::Sessions(which)).await {
         Ok(Some(Verdict::Sessions(all))) => Ok(all.into_iter().find(|bound| bound.session.id == session)),
         _ => Err(NotResumed::NotNow),
     }
@@ -56,19 +62,43 @@ pub async fn arrive(
     client: Option<&Claim>,
     shutdown: &CancellationToken,
 ) -> Result<Arrived, NotResumed> {
-    if let Some(former) = hub.sessions.find(&at.session) {
-        if former.why_ended() != Some(EndCause::Moved) {
-            // This node still has the session, but is about to end it.
-            return Err(NotResumed::Lost);
-        }
-        departure::let_go(hub, &former);
-    }
+    let_go_of_former(hub, &at.session)?;
     let wanted = Wanted::of(at, client.map(|client| client.has))?;
     let account = wanted.session.jid.to_bare();
     let Some(snapshot) = hub.peers.fetch(&wanted).await? else {
         return Err(wanted.why_missing(locate(hub, &account, wanted.session.id).await?));
     };
     arrive_from(hub, wanted, snapshot, client, shutdown).await
+}
+
+/// Like [`arrive`], without a fetch. This node must be the standby that has the only copy of the session.
+pub(crate) async fn arrive_from_own_copy(
+    hub: &Arc<Hub>,
+    orphan: &Wanted,
+    shutdown: &CancellationToken,
+) -> Result<Arrived, NotResumed> {
+    let_go_of_former(hub, &orphan.session)?;
+
+    let me = *hub.peers.me.borrow();
+    let Given::Snapshot(_, snapshot) = hub.peers.standby.give_copy(orphan, me) else { return Err(NotResumed::NotNow) };
+
+    let _permit = hub.moves.admit_own_copy_bytes(queued_bytes(&snapshot)).await;
+    arrive_from(hub, orphan.clone(), snapshot, None, shutdown).await
+}
+
+fn queued_bytes(snapshot: &SessionSnapshot) -> usize {
+    snapshot.backlog.stanzas.iter().map(|stanza| stanza.len_with(0)).sum()
+}
+
+fn let_go_of_former(hub: &Arc<Hub>, session: &Session) -> Result<(), NotResumed> {
+    let Some(former) = hub.sessions.find(session) else { return Ok(()) };
+    if former.why_ended() != Some(EndCause::Moved) {
+        // This node still has the session, but is about to end it.
+        return Err(NotResumed::Lost);
+    }
+
+    departure::let_go(hub, &former);
+    Ok(())
 }
 
 /// The part of [`arrive`] after the fetch. This node must have let go of its former copy of the session.
@@ -85,8 +115,7 @@ pub(crate) async fn arrive_from(
         sleep(pause).await;
     }
 
-    let bytes = snapshot.backlog.stanzas.iter().map(|stanza| stanza.len_with(0)).sum();
-    let _permit = hub.moves.admit_bytes(bytes).await;
+    let _permit = hub.moves.admit_bytes(queued_bytes(&snapshot)).await;
 
     let (SessionSnapshot { handled, backlog, questions, .. }, header) = (*snapshot, driver.header());
     let adopted = Adopted::of(&wanted, header, ticks::elapsed());

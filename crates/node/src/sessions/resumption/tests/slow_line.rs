@@ -64,6 +64,10 @@ impl keeper_server::Keeper for Other {
         Ok(Response::new(wire::Nothing {}))
     }
 
+    async fn list(&self, _: Request<wire::Holder>) -> Result<Response<wire::Copies>, Status> {
+        Err(Status::unimplemented("as in an earlier release"))
+    }
+
     async fn count(&self, _: Request<wire::Ended>) -> Result<Response<wire::Counted>, Status> {
         Err(Status::unimplemented("as in an earlier release"))
     }
