@@ -269,6 +269,8 @@ impl Running {
         }
         let caught_up = health.clone().follow_replicas(running.node.clone());
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(caught_up));
+        let adopted = health.clone().follow_adoptions(running.node.clone());
+        tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(adopted));
         if let Some((ca, tls)) = ca.zip(tls.clone()) {
             certificate::start_acme(&running.node, ca, for_challenges);
             certificate::await_first(&running.node, tls, &health).await;

@@ -119,8 +119,8 @@ impl wire::standing_server::Standing for StandingService {
     }
 
     async fn readiness(&self, _: Request<wire::ReadinessRequest>) -> Result<Response<wire::ReadinessReply>, Status> {
-        let certificate = self.0.readiness.get().and_then(|report| report());
-        Ok(Response::new(wire::ReadinessReply { certificate: certificate.map(Into::into) }))
+        let report = self.0.readiness.get().and_then(|report| report());
+        Ok(Response::new(report.map(Into::into).unwrap_or_default()))
     }
 }
 

@@ -1,6 +1,7 @@
 //! A node's metrics and health checks, for monitoring.
 
 pub(super) mod admission;
+mod adoption;
 mod catch_up;
 mod certificate;
 mod overview;

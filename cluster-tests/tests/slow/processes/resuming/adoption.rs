@@ -2,8 +2,10 @@
 
 use cluster_tests::ProcessCluster;
 use cluster_tests::arena::passage::Passage;
+use cluster_tests::arena::wait::{LIMIT, awaited_while};
 use cluster_tests::traffic::client::{SERVICE, error_of, is_presence_of, is_unavailable};
 use conclave_server::admin::cluster::NodeStands;
+use conclave_testkit::net;
 use conclave_xmpp::ns;
 
 use super::{LOST_AFTER, ROOM, Train, ids};
@@ -111,6 +113,24 @@ async fn a_standby_is_not_safe_to_stop_before_it_has_adopted_the_sessions_of_a_r
     train.cluster.await_status(last, "a safe stop", |status| status.against_stopping(standby).is_empty());
     train.cluster.tell_to_end(standby);
     train.cluster.await_end(standby);
+
+    train.resume_at(last).await;
+    train.goes_on().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_session_survives_the_crash_of_its_standby_once_its_crashed_node_is_ready_again() {
+    let mut train = Train::start(&[]).await;
+    let [crashed, standby, last] = train.nodes;
+    train.cluster.kill(crashed);
+    train.cluster.restart(crashed);
+    awaited_while("the readiness of the restarted node", || {
+        let said = net::get(train.cluster.http(crashed), "/readyz", Some(LIMIT));
+        if said.contains(" 200 ") { Ok(()) } else { Err(said) }
+    });
+
+    train.cluster.kill(standby);
+    train.await_death(standby);
 
     train.resume_at(last).await;
     train.goes_on().await;

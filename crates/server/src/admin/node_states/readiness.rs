@@ -1,5 +1,8 @@
-//! Nodes tell each other whether they are ready, and with what kind of certificate.
+//! Nodes tell each other whether they are ready, with what kind of certificate, and whether they adopt sessions.
 
+use std::collections::BTreeMap;
+
+use conclave_cluster::Lives;
 use conclave_raft::{NodeId, RaftNode};
 use conclave_streams::tls::Flaws;
 use futures_util::future::join_all;
@@ -20,8 +23,26 @@ pub struct ReadyPeer {
     pub certificate: CertificateQuality,
 }
 
-/// Returns the quality of this node's certificate; `None` unless the node is ready.
-pub type Report = Box<dyn Fn() -> Option<CertificateQuality> + Send + Sync>;
+/// What a node tells its peers.
+pub struct OwnReadiness {
+    pub is_ready: bool,
+    /// `None` unless the node is ready, and has a certificate.
+    pub certificate: Option<CertificateQuality>,
+    pub is_adopting: bool,
+}
+
+/// What the peers say about adoptions.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Adopter {
+    /// This peer is ready, and has yet to adopt sessions.
+    Ready(NodeId),
+    /// A peer that should run has not answered, or one that adopts is not ready.
+    Unclear,
+    Absent,
+}
+
+/// Returns `None` until this node serves.
+pub type Report = Box<dyn Fn() -> Option<OwnReadiness> + Send + Sync>;
 
 impl StandingService {
     pub(crate) fn report_readiness(&self, report: Report) {
@@ -32,16 +53,42 @@ impl StandingService {
 
 /// The ready peer with the best certificate.
 pub async fn best_peer(raft: &RaftNode) -> Option<ReadyPeer> {
-    let asked = raft.peers().into_iter().map(|peer| ask(raft, peer.node));
-    join_all(asked).await.into_iter().flatten().max_by_key(|peer| peer.certificate)
+    let with_certificate = |(node, reply): (NodeId, wire::ReadinessReply)| {
+        let wire::CertificateQuality { has_valid_dates, covers_domain } = reply.certificate?;
+        Some(ReadyPeer { node, certificate: CertificateQuality { has_valid_dates, covers_domain } })
+    };
+    ask_all(raft).await.into_iter().filter_map(with_certificate).max_by_key(|peer| peer.certificate)
 }
 
-async fn ask(raft: &RaftNode, node: NodeId) -> Option<ReadyPeer> {
+/// Looks for a peer that has yet to adopt sessions. `lives` has the nodes that should answer.
+pub async fn find_adopter(raft: &RaftNode, lives: Lives) -> Adopter {
+    let replies = ask_all(raft).await;
+    if let Some((node, _)) = replies.iter().find(|(_, reply)| reply.is_adopting && reply.is_ready) {
+        return Adopter::Ready(*node);
+    }
+
+    let is_silent = |node: NodeId| node != raft.id() && !replies.contains_key(&node);
+    let is_any_silent = lives.nodes().any(|node| is_silent(NodeId(node.into())));
+    let is_any_adopting = replies.values().any(|reply| reply.is_adopting);
+    if is_any_silent || is_any_adopting { Adopter::Unclear } else { Adopter::Absent }
+}
+
+/// The replies of the peers that answer in time, by node.
+async fn ask_all(raft: &RaftNode) -> BTreeMap<NodeId, wire::ReadinessReply> {
+    let asked = raft.peers().into_iter().map(|peer| async move { Some((peer.node, ask(raft, peer.node).await?)) });
+    join_all(asked).await.into_iter().flatten().collect()
+}
+
+async fn ask(raft: &RaftNode, node: NodeId) -> Option<wire::ReadinessReply> {
     let mut client = StandingClient::new(raft.channel(node)?);
     let reply = timeout(ANSWER_MAX, client.readiness(wire::ReadinessRequest {})).await.ok()?.ok()?;
+    Some(reply.into_inner())
+}
 
-    let wire::CertificateQuality { has_valid_dates, covers_domain } = reply.into_inner().certificate?;
-    Some(ReadyPeer { node, certificate: CertificateQuality { has_valid_dates, covers_domain } })
+impl From<OwnReadiness> for wire::ReadinessReply {
+    fn from(OwnReadiness { is_ready, certificate, is_adopting }: OwnReadiness) -> wire::ReadinessReply {
+        wire::ReadinessReply { certificate: certificate.map(Into::into), is_adopting, is_ready }
+    }
 }
 
 impl CertificateQuality {

@@ -12,7 +12,7 @@ use tracing::{info, warn};
 use super::Health;
 use super::readiness::is_draining;
 
-/// How often the node checks its readiness. Its ports open at most this long after `/readyz` passes.
+/// How often the node checks its readiness. Its ports open at most this long after it can take clients.
 const CHECK_EVERY: Duration = Duration::from_millis(100);
 
 /// A handover can fail `/readyz` for a moment, and a site that grows has no second address in DNS yet.
@@ -25,7 +25,7 @@ const DISCONNECT_AFTER: Duration = Duration::from_secs(15);
 pub async fn follow(health: Arc<Health>, node: Arc<Node>, admission: watch::Sender<Admission>) {
     let mut history = History::default();
     loop {
-        let readiness = health.is_ready();
+        let readiness = health.takes_clients();
         let check = match readiness {
             Ok(_) => Check::Ready,
             Err(_) if is_draining(&node) || health.can_serve().is_ok() => Check::ServesConnected,

@@ -11,14 +11,17 @@ use conclave_node::Node;
 use conclave_node::telemetry::metrics::Metrics;
 use conclave_raft::PeerState;
 use conclave_streams::tls::Tls;
+use conclave_xmpp::Feature;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
+use super::adoption::AdoptionCheck;
 use super::catch_up::{self, CatchUp};
 use super::certificate::CertificateCheck;
 use super::overview;
 use crate::admin::PAUSE_MAX;
 use crate::admin::node_states::StandingService;
+use crate::admin::node_states::readiness::{Adopter, OwnReadiness, find_adopter};
 use crate::http::{Answers, Board, Looking};
 
 /// The pause before this node asks the groups' leaders again how far its replicas lag.
@@ -51,6 +54,7 @@ pub struct Health {
     /// Whether each replica has caught up once since the node started, or has no leader to catch up with.
     has_caught_up: AtomicBool,
     certificate: OnceLock<CertificateCheck>,
+    adoption: AdoptionCheck,
 }
 
 impl Health {
@@ -93,16 +97,33 @@ impl Health {
         }
     }
 
-    /// Compares this node's certificate with those of its peers, and answers their questions about it. Never returns.
+    /// Answers the peers' questions about this node's readiness, and waits until they have adopted the sessions of dead nodes.
+    pub async fn follow_adoptions(self: Arc<Self>, node: Arc<Node>) {
+        let health = Arc::downgrade(&self);
+        self.standing.report_readiness(Box::new(move || health.upgrade()?.report()));
+
+        let meta = node.cluster.meta();
+        let find = || async {
+            let now = meta.borrow().clone();
+            if !now.has(Feature::PromptAdoption) {
+                return Adopter::Absent;
+            }
+            find_adopter(node.cluster.raft(), now.topology().incarnations()).await
+        };
+        self.adoption.follow(find).await;
+    }
+
+    /// `None` until this node serves.
+    fn report(&self) -> Option<OwnReadiness> {
+        let node = self.node.get()?.upgrade()?;
+        let is_ready = self.is_ready().is_ok();
+        let certificate = self.certificate.get().filter(|_| is_ready).map(CertificateCheck::quality);
+        Some(OwnReadiness { is_ready, certificate, is_adopting: node.hub.peers.standby.is_adopting() })
+    }
+
+    /// Compares this node's certificate with those of its peers. Never returns.
     pub async fn follow_certificates(self: Arc<Self>, node: Arc<Node>, tls: watch::Receiver<Tls>) {
         let check = self.certificate.get_or_init(|| CertificateCheck::new(tls, node.settings.domain.to_string()));
-
-        let health = Arc::downgrade(&self);
-        self.standing.report_readiness(Box::new(move || {
-            let ready = health.upgrade().filter(|health| health.is_ready().is_ok())?;
-            ready.certificate.get().map(CertificateCheck::quality)
-        }));
-
         check.follow_peers(node.cluster.raft()).await;
     }
 
@@ -127,8 +148,14 @@ impl Health {
         failure.map_or_else(|| Ok("ok".to_owned()), Err)
     }
 
+    fn is_ready(&self) -> Result<String, String> {
+        let serves = self.takes_clients()?;
+        self.adoption.judge()?;
+        Ok(serves)
+    }
+
     /// The certificate comes last, because a load balancer keeps a node's connections if that is its only fault.
-    pub(super) fn is_ready(&self) -> Result<String, String> {
+    pub(super) fn takes_clients(&self) -> Result<String, String> {
         let serves = self.can_serve()?;
         self.certificate.get().map_or(Ok(()), CertificateCheck::judge)?;
         Ok(serves)
