@@ -46,6 +46,10 @@ enum Fault {
     Crash,
     /// SIGTERM
     Stop,
+    /// SIGKILL and a restart; 5 s after that signal, SIGKILL for the node's standby
+    Twice,
+    /// The same, but the standby dies as soon as the restarted node passes /readyz
+    WhenReady,
 }
 
 impl fmt::Display for Fault {
@@ -53,6 +57,8 @@ impl fmt::Display for Fault {
         f.pad(match self {
             Fault::Crash => "crash",
             Fault::Stop => "stop",
+            Fault::Twice => "twice",
+            Fault::WhenReady => "when-ready",
         })
     }
 }
@@ -64,7 +70,8 @@ impl Sessions {
 
         let habit = if self.at_once { "reconnect at once" } else { "stay away until the other nodes hold their sessions" };
         println!("The clients {habit}.");
-        println!("Times count from the signal. CPU is that of all nodes, until the last client is back.");
+        println!("A session is held once it has a holder and a standby again.");
+        println!("Times count from the first signal. CPU is that of all nodes, until the last client is back.");
         print_cells(&HEADINGS);
 
         let mut lost = 0;
@@ -108,6 +115,9 @@ fn print_row(case: Case, outcome: &Outcome) {
         format!("{:.1} s", outcome.cpu_seconds),
     ]);
 
+    if let Some(second_crash) = outcome.second_crash {
+        println!("    the standby was killed after {}", seconds(Some(second_crash)));
+    }
     if let Some(held) = outcome.held.filter(|held| held.sessions < case.sessions) {
         println!("    the other nodes held only {} sessions", held.sessions);
     }

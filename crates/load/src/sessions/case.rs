@@ -39,6 +39,12 @@ const ROOMS_AT_ONCE: usize = 32;
 /// The time between delaying the links and the fault, in which the last presences are delivered and acknowledged.
 const SETTLE: Duration = Duration::from_secs(5);
 
+/// The time between the first crash and the node's restart, as a supervisor takes it.
+const RESTART_AFTER: Duration = Duration::from_secs(1);
+
+/// The time between the two crashes of [`Fault::Twice`].
+const SECOND_CRASH_AFTER: Duration = Duration::from_secs(5);
+
 /// By this time, the seats that nobody has claimed are gone: the defaults of `node_silent_ms` and `detach_grace_ms`, and 5 s.
 const GRACE: Duration = Duration::from_secs(40);
 
@@ -60,12 +66,13 @@ pub(super) struct Case {
     pub is_at_once: bool,
 }
 
-/// All times count from the signal.
+/// All times count from the first signal.
 pub(super) struct Outcome {
     pub survived: usize,
     /// One for each of the other sessions, sorted by kind.
     pub losses: Vec<Loss>,
     pub exited: Duration,
+    pub second_crash: Option<Duration>,
     /// `None` if the clients did not wait for it.
     pub held: Option<Held>,
     /// The last resumption, if there was any.
@@ -74,14 +81,23 @@ pub(super) struct Outcome {
     pub cpu_seconds: f64,
 }
 
-/// The most sessions that the other nodes held, and when they first did.
+/// The most sessions that had a holder and a standby again, and when they first did.
 #[derive(Clone, Copy)]
 pub(super) struct Held {
     pub sessions: usize,
     pub after: Duration,
 }
 
-/// The end of the node's process.
+/// What the metrics of some nodes say together.
+#[derive(Default)]
+struct Counts {
+    /// With those that wait for their clients, and those that are still arriving.
+    sessions: usize,
+    /// A session leaves this count when its move has ended. The new standby has it by then.
+    to_adopt: usize,
+}
+
+/// The end of a node's process.
 struct Exit {
     after: Duration,
     /// The CPU time of its whole life.
@@ -116,7 +132,7 @@ impl Case {
         let surroundings = Rc::new(Surroundings {
             authenticator: Authenticator::new(Mechanism::Scram),
             door: cluster.c2s(ABSENT),
-            fallbacks: PEERS.map(|node| cluster.c2s(node)),
+            fallbacks: Cell::new(PEERS.map(|node| cluster.c2s(node))),
             may_resume: watch::Sender::new(false),
             retries: Cell::new(0),
         });
@@ -127,26 +143,42 @@ impl Case {
         }
         sleep(SETTLE).await;
 
-        let seated = count_sessions(&[cluster.http(ABSENT)]).await?;
+        let seated = count_sessions(&[cluster.http(ABSENT)]).await?.sessions;
         if seated != self.sessions {
             return Err(format!("node {ABSENT} has {seated} of {} sessions before the fault", self.sessions).into());
         }
 
-        let survivors = cluster.processes(&PEERS);
-        let metrics = PEERS.map(|node| cluster.http(node));
         let cpu_before = cluster.processes(&NODES).seconds()?;
 
         surroundings.may_resume.send_replace(self.is_at_once);
         let began = Instant::now();
-        let ending = self.end_node(cluster, &relays[usize::from(ABSENT) - 1], began);
-        let (exit, held) = tokio::try_join!(ending, self.await_held(&metrics, began))?;
+        let (exits, held) = match self.fault {
+            Fault::Crash | Fault::Stop => {
+                let metrics = PEERS.map(|node| cluster.http(node));
+                let ending = self.end_node(cluster, relays, ABSENT, began);
+                let (exit, held) = tokio::try_join!(ending, self.await_held(&metrics, began))?;
+                (vec![exit], held)
+            }
+            Fault::Twice | Fault::WhenReady => {
+                let first = self.end_node(cluster, relays, ABSENT, began).await?;
+                let [standby, other] = self.restart_until_second_crash(cluster, relays, began).await?;
+                let second = self.end_node(cluster, relays, standby, began).await?;
+
+                let survivors = [other, ABSENT];
+                surroundings.fallbacks.set(survivors.map(|node| cluster.c2s(node)));
+                (vec![first, second], self.await_held(&survivors.map(|node| cluster.http(node)), began).await?)
+            }
+        };
 
         surroundings.may_resume.send_replace(true);
         wait_while(RETURN_MAX, || devices.iter().any(Device::is_away)).await;
-        let cpu_seconds = survivors.seconds()? + exit.cpu_seconds - cpu_before;
+        let cpu_of_exited: f64 = exits.iter().map(|exit| exit.cpu_seconds).sum();
+        let cpu_seconds = cluster.processes(&NODES).seconds()? + cpu_of_exited - cpu_before;
 
         // A seat that the failover has overlooked would still work until then.
-        sleep_until(began + exit.after + GRACE).await;
+        let exited = exits[0].after;
+        let second_crash = exits.get(1).map(|exit| exit.after);
+        sleep_until(began + second_crash.unwrap_or(exited) + GRACE).await;
         speak_in_each_room(&devices).await;
 
         let mut losses: Vec<Loss> = devices.iter().filter_map(Device::loss).collect();
@@ -155,7 +187,8 @@ impl Case {
         Ok(Outcome {
             survived: self.sessions - losses.len(),
             losses,
-            exited: exit.after,
+            exited,
+            second_crash,
             held,
             back: last_resumed.map(|last| last - began),
             retries: surroundings.retries.get(),
@@ -180,28 +213,51 @@ impl Case {
     }
 
     /// Sends the signal, and waits until the node has exited.
-    async fn end_node(self, cluster: &mut SiteCluster, relay: &Relay, began: Instant) -> Result<Exit> {
-        let process = cluster.processes(&[ABSENT]);
+    async fn end_node(self, cluster: &mut SiteCluster, relays: &[Relay], node: u16, began: Instant) -> Result<Exit> {
+        let relay = relay_of(relays, node);
+        let process = cluster.processes(&[node]);
         let pid = process.0.first().and_then(|pid| Pid::from_raw(*pid as i32)).ok_or("the node has exited before the fault")?;
 
         match self.fault {
-            Fault::Crash => {
+            Fault::Crash | Fault::Twice | Fault::WhenReady => {
                 relay.refuse();
                 kill_process(pid, Signal::KILL)?;
             }
             Fault::Stop => kill_process(pid, Signal::TERM)?,
         }
 
-        while began.elapsed() < ANSWER_MAX {
+        let signalled = Instant::now();
+        while signalled.elapsed() < ANSWER_MAX {
             // Asking for the status reaps the process, and `/proc` then forgets it.
             let cpu_seconds = process.seconds()?;
-            if cluster.exit_status(ABSENT)?.is_some() {
+            if cluster.exit_status(node)?.is_some() {
                 relay.refuse();
                 return Ok(Exit { after: began.elapsed(), cpu_seconds });
             }
             sleep(POLL_PAUSE).await;
         }
-        Err(format!("node {ABSENT} has not exited after {} s", ANSWER_MAX.as_secs()).into())
+        Err(format!("node {node} has not exited after {} s", ANSWER_MAX.as_secs()).into())
+    }
+
+    /// Restarts the crashed node, and waits until the second crash is due. Returns the node's standby, and then the third node.
+    async fn restart_until_second_crash(self, cluster: &mut SiteCluster, relays: &[Relay], began: Instant) -> Result<[u16; 2]> {
+        sleep_until(began + RESTART_AFTER).await;
+        let relay = relay_of(relays, ABSENT);
+        relay.listen();
+        start_node(cluster, ABSENT, relay)?;
+
+        if self.fault == Fault::WhenReady {
+            cluster.wait_until("the restarted node is ready", async |cluster| cluster.passes_readyz(ABSENT).await).await?;
+        } else {
+            sleep_until(began + SECOND_CRASH_AFTER).await;
+        }
+
+        // The standby is the next node in cyclic order, unless that has been slow to confirm a batch.
+        let [next, last] = PEERS;
+        let at_next = count_sessions(&[cluster.http(next)]).await?;
+        let at_last = count_sessions(&[cluster.http(last)]).await?;
+        let is_next = at_next.sessions + at_next.to_adopt >= at_last.sessions + at_last.to_adopt;
+        Ok(if is_next { [next, last] } else { [last, next] })
     }
 
     /// Waits until the other nodes hold all sessions, or their count has not risen for so long that the rest are lost.
@@ -213,7 +269,8 @@ impl Case {
         let mut held = Held { sessions: 0, after: Duration::ZERO };
         while held.sessions < self.sessions && began.elapsed() < held.after + GRACE {
             sleep(METRICS_PAUSE).await;
-            let sessions = count_sessions(metrics).await?;
+            let counts = count_sessions(metrics).await?;
+            let sessions = counts.sessions.min(self.sessions.saturating_sub(counts.to_adopt));
             if sessions > held.sessions {
                 held = Held { sessions, after: began.elapsed() };
             }
@@ -227,17 +284,23 @@ fn start_nodes(cluster: &mut SiteCluster) -> Result<Vec<Relay>> {
     let mut relays = Vec::new();
     for node in NODES {
         let relay = Relay::start(cluster.peer(node))?;
-
-        let mut command = cluster.serve_command(node);
-        command.env("CONCLAVE_PEER_ADVERTISE", relay.address.to_string());
-        if let Some(filter) = std::env::var_os("CONCLAVE_LOG") {
-            command.env("CONCLAVE_LOG", filter);
-        }
-        cluster.spawn(node, command)?;
-
+        start_node(cluster, node, &relay)?;
         relays.push(relay);
     }
     Ok(relays)
+}
+
+fn start_node(cluster: &mut SiteCluster, node: u16, relay: &Relay) -> Result<()> {
+    let mut command = cluster.serve_command(node);
+    command.env("CONCLAVE_PEER_ADVERTISE", relay.address.to_string());
+    if let Some(filter) = std::env::var_os("CONCLAVE_LOG") {
+        command.env("CONCLAVE_LOG", filter);
+    }
+    cluster.spawn(node, command).map(drop)
+}
+
+fn relay_of(relays: &[Relay], node: u16) -> &Relay {
+    &relays[usize::from(node) - 1]
 }
 
 fn append_logs(cluster: &SiteCluster, path: &Path) -> Result<()> {
@@ -248,14 +311,19 @@ fn append_logs(cluster: &SiteCluster, path: &Path) -> Result<()> {
     Ok(())
 }
 
-/// The sessions of the nodes that serve their metrics at these addresses, with those that wait for their clients.
-async fn count_sessions(metrics: &[SocketAddr]) -> Result<usize> {
-    let mut sessions = 0;
+/// The sessions of the nodes that serve their metrics at these addresses.
+async fn count_sessions(metrics: &[SocketAddr]) -> Result<Counts> {
+    let mut counts = Counts::default();
     for address in metrics {
         let page = get(*address, "/metrics").await?;
-        sessions += between(&page, "\nconclave_sessions ", "\n")?.parse::<usize>()?;
+        counts.sessions += between(&page, "\nconclave_sessions ", "\n")?.parse::<usize>()?;
+
+        // Versions before 0.23.0 lack this metric. Their last moves may still be under way when all sessions are counted.
+        if let Ok(to_adopt) = between(&page, "\nconclave_sessions_to_adopt ", "\n") {
+            counts.to_adopt += to_adopt.parse::<usize>()?;
+        }
     }
-    Ok(sessions)
+    Ok(counts)
 }
 
 /// One device of each room says a line. Waits until all that are back have heard it.

@@ -33,7 +33,8 @@ pub struct Surroundings {
     pub authenticator: Authenticator,
     /// The node that goes down.
     pub door: SocketAddr,
-    pub fallbacks: [SocketAddr; 2],
+    /// The nodes that still run after the fault.
+    pub fallbacks: Cell<[SocketAddr; 2]>,
     pub may_resume: watch::Sender<bool>,
     /// The attempts to reconnect that have failed.
     pub retries: Cell<usize>,
@@ -265,7 +266,8 @@ impl Session {
         let Surroundings { fallbacks, retries, .. } = &*self.surroundings;
         let mut turn = self.number;
         loop {
-            if let Ok(answered) = self.try_resume(fallbacks[turn % fallbacks.len()]).await {
+            let doors = fallbacks.get();
+            if let Ok(answered) = self.try_resume(doors[turn % doors.len()]).await {
                 return answered;
             }
 

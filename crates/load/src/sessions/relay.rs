@@ -63,19 +63,30 @@ impl Relay {
     pub fn refuse(&self) {
         self.line.send_modify(|line| line.is_listening = false);
     }
+
+    /// Accepts connections again, for the node's next process.
+    pub fn listen(&self) {
+        self.line.send_modify(|line| line.is_listening = true);
+    }
 }
 
 #[tokio::main(flavor = "current_thread")]
 async fn run(listener: std::net::TcpListener, node: SocketAddr, mut line: watch::Receiver<Line>) -> io::Result<()> {
-    let accepting = accept(TcpListener::from_std(listener)?, node, line.clone());
-    tokio::select! {
-        accepted = accepting => accepted?,
-        _ = line.wait_for(|line| !line.is_listening) => {}
-    }
+    let address = listener.local_addr()?;
+    let mut listener = TcpListener::from_std(listener)?;
+    loop {
+        let accepting = accept(listener, node, line.clone());
+        tokio::select! {
+            accepted = accepting => accepted?,
+            _ = line.wait_for(|line| !line.is_listening) => {}
+        }
 
-    // What is under way still arrives, until the handle is dropped.
-    while line.changed().await.is_ok() {}
-    Ok(())
+        // What is under way still arrives, until the handle is dropped.
+        if line.wait_for(|line| line.is_listening).await.is_err() {
+            return Ok(());
+        }
+        listener = TcpListener::bind(address).await?;
+    }
 }
 
 async fn accept(listener: TcpListener, node: SocketAddr, line: watch::Receiver<Line>) -> io::Result<()> {
