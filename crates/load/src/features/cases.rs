@@ -162,8 +162,7 @@ async fn expect_messages(client: &mut LoadClient, archive: &str, filter: &str, e
 async fn search_many_rooms(site: &FilledSite, client: &mut LoadClient) -> Result<()> {
     let row = |number| format!("<room jid='{}'/>", room::address(&format!("room{number}")));
     let rooms: String = (1..=site.short_archives()).map(row).collect();
-    let request =
-        format!("<iq type='get' id='s'><search xmlns='{}' words='{RARE_WORD}'>{rooms}</search></iq>", "urn:conclave:search:1");
+    let request = format!("<iq type='get' id='s'><search xmlns='{}' words='{RARE_WORD}'>{rooms}</search></iq>", ns::ROOM_SEARCH);
 
     let answer = client.request(&request, "type='result'").await?;
     if answer.matches("<hit ").count() != 1 || answer.contains("<room ") {
