@@ -8,7 +8,6 @@ use std::time::Duration;
 use clap::ValueEnum;
 use conclave_xmpp::archive::SEARCH_FIELDS;
 use conclave_xmpp::ns;
-use tokio::io::AsyncWriteExt;
 use tokio::time::sleep;
 
 use super::site::{BIG_ROOM, FilledSite, NEWCOMER, OWNER, RARE_SENDER, RARE_WORD, READER};
@@ -16,7 +15,7 @@ use crate::client::{LoadClient, between};
 use crate::site::data::form;
 use crate::{Result, room};
 
-/// How often the folder of an export is checked for its first room.
+/// How often the folder of an export is checked for its first room, and a refused request to join is retried.
 const LOOK_AGAIN: Duration = Duration::from_millis(10);
 
 /// An account gets 30 searches in many rooms a minute. So a round has only these, after a pause that pays for them.
@@ -197,12 +196,22 @@ async fn delete_and_undo(site: &FilledSite, deletion: &[&str], address: &str) ->
 
 async fn ask_to_join(site: &FilledSite, applicant: &mut LoadClient) -> Result<()> {
     let query = format!("<query xmlns='{}'>{}</query>", ns::REGISTER, form("muc#register_roomnick", "Paris"));
-    applicant
-        .mouth
-        .write_all(format!("<iq type='set' id='ask' to='{}'>{query}</iq>", room::address(BIG_ROOM)).as_bytes())
-        .await?;
-    applicant.ear.expect("<iq ", 1).await?;
+    let request = format!("<iq type='set' id='ask' to='{}'>{query}</iq>", room::address(BIG_ROOM));
+
+    // The room refuses a new request until it has told the applicant of the last decline.
+    while answer_to(applicant, &request).await?.contains("type='wait'") {
+        sleep(LOOK_AGAIN).await;
+    }
 
     // The command fails unless the request waits.
     site.cluster.ask(&["room", "decline", BIG_ROOM, NEWCOMER]).await.map(drop)
+}
+
+/// Sends a request, and skips the messages before its answer.
+async fn answer_to(client: &mut LoadClient, request: &str) -> Result<String> {
+    let mut stanza = client.request(request, "").await?;
+    while !stanza.starts_with("<iq ") {
+        stanza = client.request("", "").await?;
+    }
+    Ok(stanza)
 }
