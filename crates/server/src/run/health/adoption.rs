@@ -1,5 +1,5 @@
-//! Delays the first readiness of a restarted node while a peer adopts sessions. Whoever restarts nodes in turn takes readiness as
-//! the signal for the next one, and that peer has the only copy of those sessions.
+//! Delays the first readiness of a restarted node while a peer adopts sessions. A rolling update restarts the next node once this
+//! one is ready. That could be the adopting peer, which has the only copy of those sessions.
 //!
 //! The check fails only before the node's first readiness, and for at most `WAIT_MAX`. It ends sooner if that peer is not
 //! ready itself. The node accepts clients meanwhile.
