@@ -79,7 +79,7 @@ pub use stall::ProgressCounter;
 pub use state::{StateHash, reclaimable_bytes};
 pub use steps::{AnswerSender, Applied, Frozen, KeyChange, LARGE_PREFIX, Pair, Step};
 pub use sync_timer::SyncTimer;
-pub use transport::{Caller, Channel, Identity, PeerState, PeerStatus, Progress, TrackedChannel};
+pub use transport::{Caller, Channel, Identity, OlderPeers, PeerState, PeerStatus, Progress, TrackedChannel, Versions};
 
 /// A boxed future. Public functions return it instead of being `async`, so that their code is compiled only in this crate. An
 /// `async fn` would be compiled again in every crate that awaits it, along with all the openraft code that it calls.

@@ -23,7 +23,7 @@ use crate::opaque::Opaque;
 use crate::stall::ProgressCounter;
 use crate::state::verify_values;
 use crate::tasks;
-use crate::transport::{Channel, Death, Transport, TransportLimits, says_old_copy};
+use crate::transport::{Channel, Death, Transport, TransportLimits, Versions, says_old_copy};
 use crate::{
     Applied, Group, GroupId, GroupStartError, Later, LogStats, NodeId, OpenError, PeerState, PeerStatus, RaftSettings, refused,
 };
@@ -134,6 +134,11 @@ impl RaftNode {
             self.0.disk.set_alone(false);
         }
         self.0.transport.set_peers(others, last);
+    }
+
+    /// Sets the rule for peers with an older program. It applies to new connections, so call this before [`RaftNode::set_peers`].
+    pub fn set_versions(&self, versions: Versions) {
+        self.0.transport.set_versions(versions);
     }
 
     /// Allows [`accept_loss`](crate::accept_loss) again, if this node has no peer left, and is the only member of all its groups.

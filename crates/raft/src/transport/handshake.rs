@@ -15,7 +15,6 @@ use std::sync::Arc;
 use rustls::pki_types::CertificateDer;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 
-use super::Remembered;
 use super::hello::{Absence, Expected, check, check_self, read_frame, write_frame};
 use super::identity::says;
 use super::local::Local;
@@ -23,7 +22,9 @@ use super::peer::Peer;
 use super::peers::Peers;
 use super::refusal::Refusal;
 use super::socket::is_broken;
+use super::{OlderPeers, Remembered};
 use crate::NodeId;
+use crate::node::held;
 use crate::wire::{Answer, Hello};
 
 /// Why a connection attempt failed.
@@ -156,6 +157,10 @@ async fn check_both(
         return Err(refuse(stream, &refusal).await);
     }
 
+    if let Err(refusal) = check_version(local, hello) {
+        return Err(refuse(stream, &refusal).await);
+    }
+
     // A clone must neither replace the record of its original, nor end this process by what it remembers of other clones. The
     // refusal is not permanent, because a restarted peer looks the same until its old connection times out.
     if peer.is_connected_to_other_than(&hello.life) {
@@ -173,6 +178,23 @@ async fn check_both(
         return Err(Failure::Refused(reason));
     }
     Ok(())
+}
+
+fn check_version(local: &Local, hello: &Hello) -> Result<(), Refusal> {
+    let node = NodeId(hello.node);
+    let versions = held(&local.versions);
+    if hello.level_min >= versions.level_min {
+        return Ok(());
+    }
+
+    match &versions.older_peers {
+        OlderPeers::Refuse(outdated) if outdated.contains(&node) => Err(Refusal::Outdated(node)),
+        OlderPeers::Refuse(_) => Ok(()),
+        OlderPeers::Fail(reason) => {
+            local.set_unfit(&format!("node {node} runs an older version, and {reason}"));
+            Err(Refusal::Older { node, us: local.node })
+        }
+    }
 }
 
 async fn note_lost_data(local: &Local, peer: &Peer, reason: String) {

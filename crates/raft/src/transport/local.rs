@@ -1,6 +1,6 @@
 //! The state that all of this node's connections to its peers share.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use tokio::runtime::Handle;
@@ -12,8 +12,9 @@ use super::complaints::Complaints;
 use super::hello::PROTOCOL;
 use super::identity::Credentials;
 use super::memory::Acquaintances;
-use super::{Death, Identity, Life, Memory, TransportError, TransportLimits};
+use super::{Death, Identity, Life, Memory, TransportError, TransportLimits, Versions};
 use crate::NodeId;
+use crate::node::held;
 use crate::wire::Hello;
 
 /// The capacity of the channel that announces dead peers. It exceeds any real number of peers.
@@ -27,6 +28,7 @@ pub(super) struct Local {
     pub credentials: Credentials,
     pub acquaintances: Arc<Acquaintances>,
     pub limits: TransportLimits,
+    pub versions: Mutex<Versions>,
     pub complaints: Complaints,
     pub deaths: broadcast::Sender<Death>,
     /// The reason that a peer gave when it rejected this node permanently.
@@ -55,6 +57,7 @@ impl Local {
             acquaintances: Arc::new(Acquaintances::new(memory, limits.remember_interval)),
             complaints: Complaints::new(limits.complaint_interval),
             limits,
+            versions: Mutex::default(),
             deaths: broadcast::Sender::new(DEATHS_MAX),
             unfit: watch::Sender::new(None),
             strangers: watch::Sender::new(None),
@@ -81,6 +84,7 @@ impl Local {
             synced: self.acquaintances.synced(),
             to: to.0,
             remembered: self.acquaintances.recall(to).map(|peer| peer.to_wire()),
+            level_min: held(&self.versions).level_min,
         }
     }
 }

@@ -21,6 +21,7 @@ mod refusal;
 mod socket;
 #[cfg(test)]
 pub(crate) mod tests;
+mod versions;
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -44,6 +45,7 @@ pub(crate) use memory::{Memory, Remembered};
 pub use peer::{PeerState, PeerStatus};
 pub use progress::{Progress, TrackedChannel};
 pub(crate) use refusal::says_old_copy;
+pub use versions::{OlderPeers, Versions};
 
 use crate::NodeId;
 use crate::node::held;
@@ -136,6 +138,10 @@ impl Transport {
     /// Notes that another node is connected to the peer `node` at `address`.
     pub fn suggest_address(&self, node: NodeId, address: IpAddr) {
         self.peers.get(node).inspect(|peer| peer.is_reached_at(address));
+    }
+
+    pub fn set_versions(&self, versions: Versions) {
+        *held(&self.local.versions) = versions;
     }
 
     pub fn set_running(&self, nodes: BTreeSet<NodeId>) {

@@ -60,6 +60,13 @@ pub(super) enum Refusal {
          node, stop it; to rehearse, restore a backup instead"
     )]
     Duplicate(NodeId),
+    #[error(
+        "node {0} has missed a raise of the cluster's feature level, and runs a version that cannot read the log: start it with \
+         the version of the other nodes"
+    )]
+    Outdated(NodeId),
+    #[error("node {us} runs a newer version than node {node}, and cannot serve at this cluster's feature level; it exits")]
+    Older { node: NodeId, us: NodeId },
     #[error("node {0} is shutting down")]
     Stopping(NodeId),
 }

@@ -13,6 +13,7 @@ mod revocation;
 mod rollbacks;
 mod rules;
 mod strangers;
+mod versions;
 mod warnings;
 
 use std::collections::BTreeMap;

@@ -20,6 +20,7 @@ pub fn welcome() -> (Hello, Expected<'static>) {
         synced: 100,
         to: ONE.0,
         remembered: None,
+        level_min: 0,
     };
     let expected = Expected { cluster: CLUSTER, us: ONE, dialled: None, certified: true, absent: None, remembered: None };
     (hello, expected)
