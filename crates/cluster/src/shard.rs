@@ -121,6 +121,11 @@ impl Shard {
         self.applied
     }
 
+    /// Whether the rooms have archives. A shard of the first releases gets them with its next home.
+    pub fn has_archives(&self) -> bool {
+        self.has_archives
+    }
+
     /// The index of the last entry that changed a room's archive; 0 if no entry has done so.
     pub fn archived(&self) -> u64 {
         self.archived

@@ -4,11 +4,13 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-use conclave_cluster::meta::{MetaDone, MetaRefusal, MetaRequest};
+use conclave_cluster::meta::{FEATURE_LEVEL_MIN, MetaChange, MetaDone, MetaRefusal, MetaRequest};
 use conclave_cluster::wire::meta as codec;
 use conclave_raft::{GroupRefusal, Leader, Leadership, NodeId, NotCommitted};
 use tokio::time::timeout;
+use tracing::info;
 
+use super::migration::{Migration, too_old};
 use super::{Inner, number_of};
 use crate::locks::Locked;
 
@@ -69,6 +71,10 @@ fn with_wishes<'a>(inner: &Inner, request: &'a MetaRequest) -> Cow<'a, MetaReque
 }
 
 async fn propose(inner: &Inner, leadership: Leadership, request: &MetaRequest) -> Outcome {
+    if let Err(outcome) = migrate(inner, leadership).await {
+        return outcome;
+    }
+
     let meta = inner.meta();
     // Requests may arrive before the first node has initialized the cluster.
     if !meta.topology().has_begun() && !matches!(request, MetaRequest::Begin { .. }) {
@@ -87,14 +93,38 @@ async fn propose(inner: &Inner, leadership: Leadership, request: &MetaRequest) -
         Ok(decided) => decided,
         Err(refusal) => return as_it_is(inner, Err(refusal)).await,
     };
-    match inner.meta_group.propose(leadership, codec::encode_entry(&changes).into()).await {
-        Ok(index) => match applied(inner, index + 1).await {
-            Ok(()) => Outcome::Judged { applied: index + 1, outcome: Ok(done) },
-            Err(outcome) => outcome,
-        },
-        Err(NotCommitted::Refused(refusal)) => refused(refusal),
-        Err(NotCommitted::Unknown(why)) => Outcome::Unknown(why),
+    match commit(inner, leadership, &changes).await {
+        Ok(applied) => Outcome::Judged { applied, outcome: Ok(done) },
+        Err(outcome) => outcome,
     }
+}
+
+/// Raises the data of an older release, if the cluster has such.
+async fn migrate(inner: &Inner, leadership: Leadership) -> Result<(), Outcome> {
+    let meta = inner.meta();
+    let Some(changes) = meta.migration() else { return Ok(()) };
+    let level = meta.topology().feature_level();
+
+    // This node has learned the level only after its start, so it may have followers that cannot read the raise.
+    if inner.migration != Migration::Due {
+        inner.fail(too_old(level));
+        return Err(Outcome::Unknown(too_old(level)));
+    }
+
+    info!(name: "migration_began", "migrating from feature level {level} to {FEATURE_LEVEL_MIN}");
+    commit(inner, leadership, &changes).await.map(drop)
+}
+
+/// Logs `changes` as one entry, and waits until this node has applied it. Returns the number of applied entries.
+async fn commit(inner: &Inner, leadership: Leadership, changes: &[MetaChange]) -> Result<u64, Outcome> {
+    let index = match inner.meta_group.propose(leadership, codec::encode_entry(changes).into()).await {
+        Ok(index) => index,
+        Err(NotCommitted::Refused(refusal)) => return Err(refused(refusal)),
+        Err(NotCommitted::Unknown(why)) => return Err(Outcome::Unknown(why)),
+    };
+
+    applied(inner, index + 1).await?;
+    Ok(index + 1)
 }
 
 /// Returns `outcome` without writing a log entry. Waits for a barrier first, because a deposed leader must not answer.

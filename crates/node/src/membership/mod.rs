@@ -8,6 +8,7 @@
 //! requests, decisions               how a request gets to the leader of meta, and how the leader handles it
 //! propagation                       waits until the other nodes have applied a change
 //! registration, liveness            this node's incarnation; failure detection
+//! migration                         raises the data of older releases, and refuses their programs
 //! invitations, introductions        when an invitation expires; how a node that was away learns of new nodes
 //! replicas, leader_duties, balance  which groups run here; what the leader of a group does
 //! moves                             plans the moves of replicas, and begins them at the leader of meta
@@ -29,6 +30,7 @@ mod join;
 mod leader_duties;
 mod liveness;
 mod meta_task;
+mod migration;
 pub mod moves;
 mod peers;
 mod propagation;
@@ -64,6 +66,7 @@ pub use audit::AuditText;
 pub use creation::{init, prepare};
 pub use error::{ClusterError, IdentityError, InviteError, JoinError, MetaError};
 pub use join::{SecretError, check_secret};
+pub use migration::too_old;
 pub use settings::{ClusterSettings, ClusterTiming, member};
 pub use startup::raft_dir;
 pub use token::{JoinToken, join};
@@ -153,6 +156,7 @@ struct Inner {
     settings: ClusterSettings,
     identity: StoredIdentity,
     node: u32,
+    migration: migration::Migration,
     /// Node addresses learned from peers. They are used only for nodes that the local replica of meta does not have yet.
     told: watch::Sender<BTreeMap<u32, String>>,
     /// The most recent unknown node that a peer named as the leader of meta.

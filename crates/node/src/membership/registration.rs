@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_cluster::Incarnation;
-use conclave_cluster::meta::{FEATURE_LEVEL, Meta, MetaDone, MetaRequest, SITE_ONLY_ROOMS};
+use conclave_cluster::meta::{FEATURE_LEVEL, Meta, MetaDone, MetaRefusal, MetaRequest, SITE_ONLY_ROOMS};
 use conclave_raft::PeerState;
 use conclave_xmpp::Feature;
 use tracing::{info, warn};
@@ -44,17 +44,8 @@ pub(super) fn awaited(raft: &conclave_raft::RaftNode) -> String {
 /// # Errors
 /// The cluster refuses this node.
 pub(super) async fn register(inner: &Inner, waits: OnWait<'_>) -> Result<Incarnation, ClusterError> {
-    let request = request(inner);
-    let (count, done) = loop {
-        waits(awaited(&inner.raft));
-        match decided(inner, &request, ATTEMPT_MAX).await {
-            Ok(decided) => break decided,
-            Err(MetaError::Refused(refusal)) => return Err(ClusterError::Refused(refusal)),
-            Err(error) => {
-                warn!(name: "node_waits", "waiting for a majority of the cluster's nodes to register this node: {error}")
-            }
-        }
-    };
+    let (count, done) = until_decided(inner, &request(inner), waits).await.map_err(ClusterError::Refused)?;
+
     let mut applied = inner.applied.clone();
     while tokio::time::timeout(ATTEMPT_MAX, applied.wait_for(|applied| *applied >= count)).await.is_err() {
         info!("registered; waiting to receive the cluster state");
@@ -65,6 +56,24 @@ pub(super) async fn register(inner: &Inner, waits: OnWait<'_>) -> Result<Incarna
         // corrects it later if needed.
         MetaDone::Done | MetaDone::Invited(_) | MetaDone::Account(_) | MetaDone::Set(_) => {
             Ok(current(&inner.meta(), inner.node).unwrap_or_default())
+        }
+    }
+}
+
+/// Like [`decided`], but retries without a timeout, and reports what the node waits for.
+pub(super) async fn until_decided(
+    inner: &Inner,
+    request: &MetaRequest,
+    waits: OnWait<'_>,
+) -> Result<(u64, MetaDone), MetaRefusal> {
+    loop {
+        waits(awaited(&inner.raft));
+        match decided(inner, request, ATTEMPT_MAX).await {
+            Ok(decided) => return Ok(decided),
+            Err(MetaError::Refused(refusal)) => return Err(refusal),
+            Err(error) => {
+                warn!(name: "node_waits", "waiting for a majority of the cluster's nodes to register this node: {error}")
+            }
         }
     }
 }

@@ -22,6 +22,7 @@ use super::error::{ClusterError, IdentityError, MetaError};
 use super::identity::{self, Founding, StoredIdentity};
 use super::join::{self, Door};
 use super::meta_task::{self, Published};
+use super::migration::{self, StoredLevel};
 use super::requests::decided;
 use super::scoreboard::Scoreboard;
 use super::{
@@ -91,7 +92,12 @@ async fn open(
     info!(node = identity.record.node, "listening for other nodes on {listening}; advertising {advertised}");
     let service = Service::default();
     let services = services.add_service(MetaServer::new(service.clone()));
+
+    let dir = settings.dir.clone();
+    let stored_level = crate::vital::compute(move || StoredLevel::of(&dir)).await;
     let raft = conclave_raft::RaftNode::open(raft_settings(&settings, &identity), listener, services).await?;
+    raft.set_versions(stored_level.versions());
+
     let peers = identity.record.peers.iter().map(|(node, address)| (raft_id(*node), address.clone())).collect();
     raft.set_peers(peers, None);
     let founding = identity::founding(&settings.dir)?;
@@ -110,6 +116,7 @@ async fn open(
     let published = Published::default();
     let inner = Arc::new(Inner {
         node: identity.record.node,
+        migration: stored_level.migration(),
         told: watch::Sender::new(identity.record.peers.clone()),
         named: watch::Sender::new(None),
         scoreboard: Scoreboard::new(identity.record.node),
@@ -229,6 +236,7 @@ fn run(inner: &Arc<Inner>, steps: Applied, published: Published) {
     });
     let of_raft = inner.clone();
     inner.spawn(async move { of_raft.fail(of_raft.raft.failed().await) });
+    inner.spawn(migration::follow(inner.clone()));
     inner.spawn(peers::follow(inner.clone()));
     inner.spawn(peers::watch_refusals(inner.clone()));
     inner.spawn(introductions::ask(inner.clone()));
@@ -246,6 +254,7 @@ async fn registered(inner: &Arc<Inner>, founding: Option<Founding>, waits: OnWai
         if let Some(founding) = founding {
             begin(inner, founding).await?;
         }
+        migration::check_cluster(inner, waits).await?;
         registration::register(inner, waits).await
     };
     let mut failure = inner.failure.subscribe();

@@ -17,7 +17,6 @@ use conclave_cluster::meta::{
 use conclave_config::FILES_S3_DELETES;
 use conclave_files::restore_piece;
 use conclave_raft::{GroupId, OpenError, Pair, Restoring};
-use conclave_xmpp::Feature;
 use conclave_xmpp::sasl::{Decoy, ITERATIONS_DEFAULT};
 
 use crate::membership::authority::Authority;
@@ -73,7 +72,7 @@ pub enum RestoreError {
     Open(#[from] OpenError),
     #[error(transparent)]
     Identity(#[from] IdentityError),
-    /// Meta has no unused node id left for the restored node, or its feature level has no certificates.
+    /// Meta has no unused node id left for the restored node.
     #[error("{0}")]
     Meta(#[from] MetaRefusal),
 }
@@ -149,9 +148,7 @@ fn fill(
                 last_node = last_node.max(node_in(&key, &value).map_err(|cause| unreadable(group, &cause))?);
                 names.note(shard, &key, &value).map_err(|cause| unreadable(group, &cause))?;
                 value = with_archive(&key, &value, upto).map_err(|cause| unreadable(group, &cause))?.into();
-                if Feature::Trash.exists_at(head.feature_level) {
-                    value = as_recoverable(&key, &value).map_err(|cause| unreadable(group, &cause))?.into();
-                }
+                value = as_recoverable(&key, &value).map_err(|cause| unreadable(group, &cause))?.into();
             }
             Ok::<Pair, RestoreError>((key, value))
         });
@@ -163,10 +160,13 @@ fn fill(
     }
     let (index, records) = meta.ok_or_else(|| unreadable(META, &"they are missing"))?;
     let mut meta = Meta::read(&records).map_err(|cause| unreadable(META, &cause))?;
+    for change in meta.migration().unwrap_or_default() {
+        meta.apply(&change);
+    }
+
     let reconciled = meta.reconcile(&names, head.salvaged, &Decoy { secret: seed::fresh(), iterations: ITERATIONS_DEFAULT });
 
     if let Some(acme) = &extras.acme {
-        meta.check_level(Feature::Acme)?;
         meta.apply(&MetaChange::Acme(acme.clone().into()));
     }
 

@@ -11,7 +11,10 @@ use crate::meta::{MetaChange, MetaRefusal, NodeEntry, Topology};
 /// The lowest feature level. A cluster has it until its level is first raised.
 pub const FEATURE_LEVEL_FIRST: u32 = 1;
 
-/// The highest feature level that this version supports. The first release (0.1.0) had level 1.
+/// The lowest feature level at which this version serves: that of the previous release. Older data is migrated to it first.
+pub const FEATURE_LEVEL_MIN: u32 = 21;
+
+/// The highest feature level that this version supports.
 ///
 /// Assign each new record type or field to the first unreleased level. Write it only in clusters that have reached that level.
 pub const FEATURE_LEVEL: u32 = 22;
@@ -49,6 +52,11 @@ impl Topology {
     /// Whether all registered nodes support feature level `level`. The cluster's own level may still be lower.
     pub fn all_speak(&self, level: u32) -> bool {
         self.came().all(|(_, entry)| entry.speaks() >= level)
+    }
+
+    /// The nodes whose last known program cannot read the log at [`FEATURE_LEVEL_MIN`]. They have missed the migration.
+    pub fn outdated_nodes(&self) -> impl Iterator<Item = u32> {
+        self.came().filter(|(_, entry)| entry.speaks() < FEATURE_LEVEL_MIN).map(|(node, _)| *node)
     }
 
     pub(in crate::meta) fn raise_feature_level(&self, to: u32) -> Result<Vec<MetaChange>, MetaRefusal> {

@@ -9,7 +9,6 @@ use conclave_archive::{Conflict, Remains};
 use conclave_cluster::meta::Meta;
 use conclave_muc::archive::Archived;
 use conclave_raft::{GroupId, OpenError, Stopped};
-use conclave_xmpp::Feature;
 
 use super::replay::{self, Replayed, ReplayedShard};
 use super::{BackupHeader, META, Writer, files, group_of, name_of};
@@ -101,7 +100,7 @@ pub fn salvage(
         match best(&found, group, say, replay::shard) {
             Some(ReplayedShard { applied: Replayed { state, index }, records, time, archived }) => {
                 say(format!("{}: recovered up to entry {index}, written at {time}", name_of(group)));
-                if meta.has(Feature::Archives) {
+                if state.has_archives() {
                     let dirs = Vec::from_iter(found.iter().map(|found| archive_dir(&found.dir, shard)));
                     let archive = (index, state.archived());
                     let damaged = write_archive(&mut writer, shard, Remains::of(dirs.clone())?, archive, &archived)?;
@@ -124,9 +123,7 @@ pub fn salvage(
 
     if !without.files {
         let unread = files::salvage_all(&mut writer, dirs, blobs, say)?;
-        if meta.has(Feature::UnreadFileCounts) {
-            writer.note_unread_files(unread);
-        }
+        writer.note_unread_files(unread);
     }
     writer.end()?;
     Ok(())

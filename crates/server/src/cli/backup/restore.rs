@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::path::Path;
 
-use conclave_cluster::meta::{Acme, FEATURE_LEVEL, Reconciled};
+use conclave_cluster::meta::{Acme, FEATURE_LEVEL, FEATURE_LEVEL_MIN, Reconciled};
 use conclave_node::storage::backup::meta_in;
 use conclave_node::storage::restore::{self, Extras, Restored};
 use conclave_xmpp::Timestamp;
@@ -43,7 +43,7 @@ pub(super) fn restore(
          {access}{names}",
         names = reconciled_names(&restored.reconciled),
         access = access(&restored),
-        upgrade = upgrade_advice(head.feature_level),
+        upgrade = upgrade_advice(head.feature_level.max(FEATURE_LEVEL_MIN)),
         dir = dir.display(),
         node = restored.node,
         cluster = restored.cluster,
@@ -54,13 +54,13 @@ pub(super) fn restore(
     .map_err(CliError::Output)
 }
 
-/// A restore keeps the level, so that the backup's own version can still run the cluster.
+/// A restore raises the level no further than it must, so that the previous release can still run the cluster.
 fn upgrade_advice(level: u32) -> String {
     if level >= FEATURE_LEVEL {
         return String::new();
     }
     format!(
-        "\nThe cluster has the backup's feature level, {level}. Once it runs, raise that to {FEATURE_LEVEL} with `conclave cluster \
+        "\nThe cluster has feature level {level}. Once it runs, raise that to {FEATURE_LEVEL} with `conclave cluster \
          upgrade`; until then, some deletions skip the trash."
     )
 }

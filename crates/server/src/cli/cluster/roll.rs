@@ -4,7 +4,9 @@ use std::io::Write;
 use std::process::Command;
 
 use clap::Args;
+use conclave_cluster::meta::FEATURE_LEVEL_MIN;
 use conclave_node::accounts::source_health::LoginProbe;
+use conclave_node::membership::too_old;
 
 use super::drain::{after_drain, await_drained, drain_when_safe, status};
 use super::polling::Timeout;
@@ -43,6 +45,10 @@ pub struct ClusterRoll {
 
 pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let before = status(which)?;
+    if before.feature_level < FEATURE_LEVEL_MIN {
+        return Err(CliError::NotNow(too_old(before.feature_level)));
+    }
+
     let mut left = in_turn(&before);
     let had_logins = !before.with_login_probe(LoginProbe::Good).is_empty();
     let needs_repair = |node: &NodeLine| had_logins && node.login_probe() == Some(LoginProbe::Failed);

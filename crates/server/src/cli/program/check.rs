@@ -91,6 +91,9 @@ pub(super) fn run(settings: &Settings, out: &mut impl Write) -> Result<(), Box<d
     if member.is_some() {
         running_node::compare(settings, &cluster, &mut findings);
     }
+    if let Some(running) = &running {
+        running.check_level(&mut findings);
+    }
     settings.contradictions(&cluster).into_iter().for_each(|text| findings.warn("settings", text));
 
     let lines = [table(&settings.in_force(&cluster)), vec![String::new()], findings.lines].concat();

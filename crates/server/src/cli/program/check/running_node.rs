@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use conclave_cluster::meta::ServiceSettings;
+use conclave_cluster::meta::{FEATURE_LEVEL_MIN, ServiceSettings};
 use conclave_config::Settings;
-use conclave_node::membership::raft_dir;
+use conclave_node::membership::{raft_dir, too_old};
 
 use super::Findings;
 use crate::admin::client::AdminClient;
+use crate::admin::cluster::ClusterStatus;
 use crate::admin::operations::cluster::GetClusterStatus;
 use crate::admin::operations::settings::{ListSettings, SettingLines};
 
@@ -17,6 +18,8 @@ pub(super) struct RunningNode {
     /// The cluster-wide settings, plus the number of shards under the key `shards`. Empty if the node does not report them, for
     /// example while it waits for a quorum.
     pub cluster: ServiceSettings,
+    /// `None` if the node does not report it.
+    feature_level: Option<u32>,
     /// The TCP ports that the node listens on. `None` if /proc does not show them.
     ports: Option<BTreeSet<u16>>,
 }
@@ -25,8 +28,23 @@ impl RunningNode {
     pub fn find(dir: &Path) -> Option<RunningNode> {
         let process = holder(&raft_dir(dir).join("lock"));
         let mut client = AdminClient::connect(dir).ok();
-        let cluster = client.as_mut().and_then(settings_of_the_cluster).unwrap_or_default();
-        (process.is_some() || client.is_some()).then(|| RunningNode { cluster, ports: process.as_deref().and_then(ports_of) })
+        if process.is_none() && client.is_none() {
+            return None;
+        }
+
+        let status = client.as_mut().and_then(|client| client.obtain(&GetClusterStatus {}).ok());
+        Some(RunningNode {
+            cluster: client.as_mut().and_then(|client| settings_of_the_cluster(client, status.as_ref())).unwrap_or_default(),
+            feature_level: status.map(|status| status.feature_level),
+            ports: process.as_deref().and_then(ports_of),
+        })
+    }
+
+    /// The running node may be of an older version, whose peers this version refuses.
+    pub fn check_level(&self, findings: &mut Findings) {
+        if let Some(level) = self.feature_level.filter(|level| *level < FEATURE_LEVEL_MIN) {
+            findings.fail("cluster", too_old(level));
+        }
     }
 
     /// Whether the node listens on `port`; `None` if its ports are unknown.
@@ -35,10 +53,10 @@ impl RunningNode {
     }
 }
 
-fn settings_of_the_cluster(client: &mut AdminClient) -> Option<ServiceSettings> {
+fn settings_of_the_cluster(client: &mut AdminClient, status: Option<&ClusterStatus>) -> Option<ServiceSettings> {
     let SettingLines { settings } = client.obtain(&ListSettings {}).ok()?;
     let mut settings: ServiceSettings = settings.into_iter().map(|line| (line.key, line.value)).collect();
-    if let Ok(status) = client.obtain(&GetClusterStatus {}) {
+    if let Some(status) = status {
         let shards = status.groups.iter().filter(|group| group.shard.is_some()).count();
         settings.extend((shards > 0).then(|| ("shards".to_owned(), shards.to_string())));
     }
