@@ -59,6 +59,7 @@ mod links;
 mod live_chat;
 mod logins;
 mod manual;
+mod migration;
 mod oidc;
 mod old_disks;
 mod onboarding;

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use conclave_cluster::meta::{Meta, UnixSeconds};
+use conclave_cluster::meta::{FEATURE_LEVEL_MIN, Meta, UnixSeconds};
 use conclave_node::storage::backup::BackupReader;
 use conclave_testkit::fixtures::{files_in, unpack_all};
 use conclave_testkit::loopback::own_address;
@@ -58,56 +58,6 @@ const PICTURE: &str = "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAIAAACQd1PeAAAADElEQVR42
 fn what_released_versions_have_stored_still_opens() {
     let (mut opened, mut restored) = (0, 0);
     for release in unpack_all(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released")) {
-        let check = |c2s: SocketAddr, web: SocketAddr, node: &Path, is_restored: bool| {
-            let commit = release.commit.as_str();
-            check_room(c2s);
-            check_stays_open(node);
-            if WITHOUT_MEDIA.contains(&commit) {
-                return;
-            }
-            check_media(c2s);
-            if WITHOUT_ACCOUNTS.contains(&commit) {
-                return;
-            }
-            if commit == WITH_OTHER_ACCOUNTS {
-                return check_other_accounts(c2s);
-            }
-            check_accounts(c2s);
-            if WITHOUT_FILES.contains(&commit) {
-                return;
-            }
-            check_file_and_source(c2s, web, node);
-            if commit == WITHOUT_IMPORTS {
-                return;
-            }
-            check_imported_room(c2s);
-
-            // Exports, events and backups read every shard, and may fail while a home moves.
-            CONCLAVE.admin(node).await_balanced();
-            check_second_import(node);
-            check_imported_and_suspended_accounts(c2s);
-            if WITHOUT_UNARCHIVED.contains(&commit) {
-                return;
-            }
-            RawClient::after(c2s, 4, "admin", "unarchived").ask("<presence/>", "Burn this.");
-            if WITHOUT_EVENTS.contains(&commit) {
-                return;
-            }
-            check_events_and_guard(c2s, node);
-            if commit == WITHOUT_GROUPS {
-                return;
-            }
-            check_admin_invitation_and_token(node, is_restored);
-            if commit != WITHOUT_NAMES {
-                level_20::check(c2s, node, is_restored);
-            }
-            if ![WITHOUT_NAMES, WITHOUT_TRASH].contains(&commit) {
-                level_21::check(c2s, node);
-            }
-
-            // This comes last, because it removes a member.
-            check_group(c2s, node);
-        };
         for path in files_in(release.path()) {
             let name = path.file_name().unwrap().to_str().unwrap();
             println!("{}: {name}", release.commit);
@@ -117,11 +67,13 @@ fn what_released_versions_have_stored_still_opens() {
                 // The data must be served from the first moment on.
                 let nodes = name.rsplit_once("nodes").unwrap().1;
                 let server = open(dir, nodes);
-                check(server.c2s, server.web(1), &server.dev.node_dir(1), false);
+                check_migrated(&server.dev.node_dir(1));
+                check(&release.commit, server.c2s, server.web(1), &server.dev.node_dir(1), false);
                 opened += 1;
             } else {
                 let node = restore(&path, dir.path());
-                check(node.status().addresses.c2s[0], web(&node), &node.dir, true);
+                check_migrated(&node.dir);
+                check(&release.commit, node.status().addresses.c2s[0], web(&node), &node.dir, true);
                 restored += 1;
             }
         }
@@ -129,7 +81,57 @@ fn what_released_versions_have_stored_still_opens() {
     assert!(opened >= 12 && restored >= 3, "{opened} directories, {restored} backups");
 }
 
-fn open(dir: TempDir, nodes: &str) -> DevServer {
+/// Checks all that the release `commit` has recorded. This changes the data, so it works only once.
+pub fn check(commit: &str, c2s: SocketAddr, web: SocketAddr, node: &Path, is_restored: bool) {
+    check_room(c2s);
+    if WITHOUT_MEDIA.contains(&commit) {
+        return;
+    }
+    check_media(c2s);
+    if WITHOUT_ACCOUNTS.contains(&commit) {
+        return;
+    }
+    if commit == WITH_OTHER_ACCOUNTS {
+        return check_other_accounts(c2s);
+    }
+    check_accounts(c2s);
+    if WITHOUT_FILES.contains(&commit) {
+        return;
+    }
+    check_file_and_source(c2s, web, node);
+    if commit == WITHOUT_IMPORTS {
+        return;
+    }
+    check_imported_room(c2s);
+
+    // Exports, events and backups read every shard, and may fail while a home moves.
+    CONCLAVE.admin(node).await_balanced();
+    check_second_import(node);
+    check_imported_and_suspended_accounts(c2s);
+    if WITHOUT_UNARCHIVED.contains(&commit) {
+        return;
+    }
+    RawClient::after(c2s, 4, "admin", "unarchived").ask("<presence/>", "Burn this.");
+    if WITHOUT_EVENTS.contains(&commit) {
+        return;
+    }
+    check_events_and_guard(c2s, node);
+    if commit == WITHOUT_GROUPS {
+        return;
+    }
+    check_admin_invitation_and_token(node, is_restored);
+    if commit != WITHOUT_NAMES {
+        level_20::check(c2s, node, is_restored);
+    }
+    if ![WITHOUT_NAMES, WITHOUT_TRASH].contains(&commit) {
+        level_21::check(c2s, node);
+    }
+
+    // This comes last, because it removes a member.
+    check_group(c2s, node);
+}
+
+pub fn open(dir: TempDir, nodes: &str) -> DevServer {
     // Only a node with a CA shows its certificate. This CA never answers, so it cannot replace a lost one.
     let ca = format!("https://{}/dir", own_address());
 
@@ -146,8 +148,10 @@ fn restore(backup: &Path, dir: &Path) -> Serving {
     CONCLAVE.serve(dir, &format!("websocket = ['127.0.0.1:0']\n{WITHOUT_TLS}"))
 }
 
-/// The default must not close the rooms of an older cluster.
-fn check_stays_open(node: &Path) {
+/// The level rises no further than it must, and no default closes the rooms of an older cluster.
+fn check_migrated(node: &Path) {
+    assert_eq!(CONCLAVE.admin(node).status().unwrap()["feature_level"], FEATURE_LEVEL_MIN);
+
     let settings = CONCLAVE.run(node, &["settings", "list"]).success();
     assert!(settings.lines().any(|line| line.starts_with("site_only_rooms") && line.contains("false")), "{settings}");
 }
@@ -159,7 +163,6 @@ fn check_media(c2s: SocketAddr) {
     let (of_room, of_account) = (vcard("library@conference.localhost"), vcard("user@localhost"));
     assert!(of_room.contains(PICTURE), "{of_room}");
     assert!(of_account.contains(PICTURE) && of_account.contains("<FN>Ada of the Library</FN>"), "{of_account}");
-    // These clusters are at their release's feature level, and the older levels have another request for this.
     owner.ask("<iq type='set' id='set'><vCard xmlns='vcard-temp'><FN>Ada</FN></vCard></iq>", "id='set' type='result'");
     owner.ask("<iq type='get' id='get'><vCard xmlns='vcard-temp'/></iq>", "<FN>Ada</FN></vCard></iq>");
     let archived = owner.archive("library");
@@ -329,7 +332,7 @@ fn check_group(c2s: SocketAddr, node: &Path) {
     assert!(!left.contains("editor@") && !left.contains("press@"), "{left}");
 }
 
-fn check_room(c2s: SocketAddr) {
+pub fn check_room(c2s: SocketAddr) {
     // The accounts exist, with their passwords.
     let [mut owner, mut member, mut banned, _admin] =
         ["user", "user2", "user3", "admin"].map(|name| RawClient::after(c2s, 4, name, "desk"));
