@@ -10,8 +10,6 @@ from shutil import which
 
 from schedule import EXIT_LEFT_OUT, Queue, Schedule, Step
 
-# Version 0.12.0. Every release from this one on must be able to upgrade.
-OLDEST_RELEASE = "0381c844"
 OPTIMISED_PROGRAM = "target/context/build/release/conclave"
 
 LACKS_CONDA = None if which("micromamba") else "micromamba"
@@ -96,23 +94,22 @@ def lints() -> list[Step]:
     ]
 
 
-def upgrade(name: str, commit: str = "") -> list[Step]:
-    """Without a commit, `chaos` takes the newest release, and also follows the fates of items through the upgrade."""
-    released = Step(f"build-{name}", Queue.COMPUTE, f"target/debug/chaos build {commit}", [BUILD])
-    command = f"target/debug/chaos upgrade --program {OPTIMISED_PROGRAM} --dir target/chaos/{name}"
-    if commit:
-        command += f" --from {commit}"
+def upgrades() -> list[Step]:
+    """`chaos` knows the previous release, and prints the path of its program."""
+    released = Step("build-released", Queue.COMPUTE, "target/debug/chaos build", [BUILD])
+    needs = [OPTIMISED, released]
+    old = '"$(target/debug/chaos build)"'
 
-    steps = [
-        Step(f"{name}-scenarios", Queue.LIGHT_TESTS, f"{command} --only-scenarios", [OPTIMISED, released]),
-        Step(f"{name}-timed", Queue.ALONE, f"{command} --no-scenarios", [OPTIMISED, released]),
+    roll = f"target/debug/chaos upgrade --program {OPTIMISED_PROGRAM} --dir target/chaos/upgrade"
+    fates = f"target/debug/chaos operate --seed 20002 --old {old} --program {OPTIMISED_PROGRAM} --dir target/chaos/upgrade"
+    older_peers = f"""unshare --map-root-user --net sh -c 'ip link set lo up; .ci/older-peers "$@"' - {old} {OPTIMISED_PROGRAM}"""
+    return [
+        Step("upgrade-scenarios", Queue.LIGHT_TESTS, f"{roll} --only-scenarios", needs),
+        Step("upgrade-timed", Queue.ALONE, f"{roll} --no-scenarios", needs),
+        Step("upgrade-fates", Queue.LIGHT_TESTS, fates, needs),
+        Step("older-peers", Queue.LIGHT_TESTS, older_peers, [PROGRAMS, *needs]),
+        Step("interfaces", Queue.LIGHT_TESTS, f".ci/interfaces {old} {OPTIMISED_PROGRAM}", needs),
     ]
-
-    if not commit:
-        programs = f'--old "$(target/debug/chaos build)" --program {OPTIMISED_PROGRAM}'
-        fates = f"target/debug/chaos operate --seed 20002 {programs} --dir target/chaos/{name}"
-        steps.append(Step(f"{name}-fates", Queue.LIGHT_TESTS, fates, [OPTIMISED, released]))
-    return steps
 
 
 def peers() -> list[Step]:
@@ -189,7 +186,7 @@ FULL = {
     "planted": slow("planted"),
     "cluster": slow("cluster", PROGRAMS),
     "rest": slow("rest", PROGRAMS),
-    "upgrades": upgrade("upgrade") + upgrade("upgrade-0.12.0", OLDEST_RELEASE),
+    "upgrades": upgrades(),
     "peers": peers(),
     "site": site(),
     "deploy": deploy(),
