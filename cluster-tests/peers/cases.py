@@ -1,9 +1,7 @@
 """All cases, by name."""
 
-import os
 from collections.abc import Callable, Coroutine
 from functools import partial
-from pathlib import Path
 
 from . import judge_test
 from .faults import FAULTS
@@ -56,8 +54,6 @@ CASES: dict[str, Callable[[Lab], Coroutine[None, None, None]]] = {
     **{f"size/{server}": partial(size.run, server) for server in SERVERS},
     **{f"spam/{setup}": partial(spam.run, setup) for setup in SETUPS},
 }
-if old := os.environ.get("CONCLAVE_OLD"):
-    CASES["spam/upgrade"] = partial(spam.upgrade, Path(old).resolve())
 
 # What `.ci/run --full` has time for.
 SELECTION = ["sample/ejabberd-s2s", "sample/prosody-component", "moving", "dev", "components"]

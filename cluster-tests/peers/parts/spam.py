@@ -3,16 +3,13 @@
 import asyncio
 import json
 import re
-import signal
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from hashlib import sha256
 from itertools import count
-from pathlib import Path
 
 from ..cluster import FEW_SHARDS, Cluster, Settings
 from ..crowd import attach
 from ..lab import Lab, until
-from ..network import NODES
 from ..servers import CROWD, DOMAIN, LISTS, Server
 from ..sites import Setup, Site
 from ..stream import body, shown
@@ -170,29 +167,6 @@ async def play(site: Site) -> None:
     assert not await is_listed(cluster, fillers(1)[0])
 
 
-async def start(setup: Setup, lab: Lab) -> Site:
-    settings = FEW_SHARDS | (SMALL_STANZAS if setup.server == "prosody" else {})
-    return await setup.start(lab, settings, Server(setup.server, has_lists=True, retry_seconds_max=1))
-
-
 async def run(setup: Setup, lab: Lab) -> None:
-    await play(await start(setup, lab))
-
-
-async def upgrade(old: Path, lab: Lab) -> None:
-    site = await start(Setup("prosody", "s2s"), replace(lab, conclave=old))
-    cluster = site.cluster
-    cluster.program = lab.conclave
-    for node in NODES:
-        await cluster.stop(node, signal.SIGTERM)
-        cluster.start(node)
-        cluster.bystander = node
-        await until("the upgraded node", cluster.status)
-        await cluster.healthy()
-
-        refusal = await cluster.ask("set", key="ban_lists", value=LIST)
-        assert "cluster upgrade" in str(refusal), refusal
-
-    await cluster.command("cluster", "upgrade")
-    await site.connected()
-    await play(site)
+    settings = FEW_SHARDS | (SMALL_STANZAS if setup.server == "prosody" else {})
+    await play(await setup.start(lab, settings, Server(setup.server, has_lists=True, retry_seconds_max=1)))

@@ -2,8 +2,13 @@
 
 use std::collections::VecDeque;
 
+use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::shard::entry::ShardChange;
 use conclave_cluster::wire::log;
+use conclave_xmpp::BareJid;
+
+/// Sorts before each room and account of a trial, so a batch that ends here packs nothing.
+pub const BEFORE_ALL_OWNERS: &str = "0@example.org";
 
 /// The log of the whole Raft group.
 #[derive(Debug, Default)]
@@ -24,6 +29,8 @@ pub struct SimulatedLog {
     late: VecDeque<Vec<u8>>,
     /// Whether commits are stopped.
     pub stalled: bool,
+    /// Whether proposals are rewritten so that they pack nothing. The lists then have the layout of an old release.
+    pub holds_packing: bool,
 }
 
 impl SimulatedLog {
@@ -57,7 +64,7 @@ impl SimulatedLog {
     pub fn propose(&mut self, node: u32, term: u64, entry: Vec<u8>) -> bool {
         let leads = self.leads(node, term);
         if leads {
-            self.queue.push_back(entry);
+            self.queue.push_back(if self.holds_packing { without_packing(entry) } else { entry });
         }
         leads
     }
@@ -100,6 +107,17 @@ impl SimulatedLog {
             self.push(None);
         }
     }
+}
+
+/// A batch stays in the log, because a missing entry would end the activation.
+fn without_packing(bytes: Vec<u8>) -> Vec<u8> {
+    let mut entry = log::decode(&bytes).expect("a home proposes valid entries");
+    match &mut entry.change {
+        ShardChange::Activate { packs, .. } => *packs = false,
+        ShardChange::Pack { up_to } => *up_to = Some(BareJid::from_stored(BEFORE_ALL_OWNERS)),
+        _ => return bytes,
+    }
+    log::encode(&entry, FEATURE_LEVEL)
 }
 
 fn begins_an_activation(entry: &[u8]) -> bool {

@@ -38,8 +38,8 @@ pub struct WorldSettings {
     pub directory: Directory,
     /// The limit of each home's writes that no checkpoint has stored.
     pub unsaved_bytes_max: usize,
-    /// The feature level of the homes at the beginning.
-    pub feature_level: u32,
+    /// Whether the lists stay unpacked until the trial lets the packing begin.
+    pub holds_packing: bool,
     /// Whether rooms that end wait in the trash. Nothing else waits for its erasure.
     pub has_trash: bool,
 }
@@ -52,7 +52,7 @@ impl Default for WorldSettings {
             judged: false,
             directory: Directory::default(),
             unsaved_bytes_max: UNSAVED_BYTES_MAX,
-            feature_level: FEATURE_LEVEL,
+            holds_packing: false,
             has_trash: false,
         }
     }
@@ -134,11 +134,7 @@ impl World {
             net,
             log: SimulatedLog::default(),
             nodes: BTreeMap::new(),
-            home: HomeSettings {
-                grace_ms: settings.grace_ms,
-                sessions_per_account_max: 100,
-                feature_level: settings.feature_level,
-            },
+            home: HomeSettings { grace_ms: settings.grace_ms, sessions_per_account_max: 100, feature_level: FEATURE_LEVEL },
             accounts: vec![KnownAccounts { directory: settings.directory.clone(), deleted: Default::default() }],
             settings,
             service: Arc::new(service),
@@ -155,6 +151,7 @@ impl World {
             faults: 0,
             is_shard: false,
         };
+        world.log.holds_packing = world.settings.holds_packing;
         for node in 1..=world.settings.nodes {
             world.start(node, Store::default());
             world.net.after(u64::from(node), AgendaEvent::TickReplica(node));

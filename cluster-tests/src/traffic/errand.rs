@@ -117,15 +117,7 @@ mod tests {
     fn stage() -> Stage {
         let dir = tempfile::tempdir().expect("a directory");
         Stage {
-            manner: Manner {
-                profile: Profile::Chat,
-                has_archives: true,
-                resumes: false,
-                has_backend: false,
-                seed: 1,
-                rate: 12,
-                kept: None,
-            },
+            manner: Manner { profile: Profile::Chat, resumes: false, has_backend: false, seed: 1, rate: 12, kept: None },
             cast: Profile::Chat.cast(),
             pause: Duration::from_secs(1),
             doors: Default::default(),

@@ -61,16 +61,14 @@ async fn look_through(door: (u32, &str), (place, nodes): (usize, usize), stage: 
     let rooms = &stage.cast.rooms;
     let mut session = open("look", door, stage).await?;
     for (at, room) in rooms.iter().enumerate() {
-        for (number, act) in questions().into_iter().filter(|act| stage.allows(act)).enumerate() {
+        for (number, act) in questions().into_iter().enumerate() {
             answered(&mut session, UNDER_WAY_MAX).await?;
             let send = format!("look{}-{}-{number}", door.0, room.local);
             session.ask(&send, at, act).await.map_err(|error| error.to_string())?;
         }
     }
     answered(&mut session, 0).await?;
-    for (at, room) in
-        rooms.iter().enumerate().filter(|(at, room)| stage.manner.has_archives && at % nodes == place && room.kind.is_kept())
-    {
+    for (at, room) in rooms.iter().enumerate().filter(|(at, room)| at % nodes == place && room.kind.is_kept()) {
         read(&mut session, at, &format!("read-{}", room.local)).await?;
     }
     session.end("left");

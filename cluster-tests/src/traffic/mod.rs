@@ -62,10 +62,7 @@ use crate::traffic::recorder::Recorder;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Manner {
     pub profile: Profile,
-    /// Whether the cluster was founded at a feature level with archives. Otherwise people ping instead of reading, retracting and
-    /// inviting.
-    pub has_archives: bool,
-    /// Whether some people resume their sessions. The cluster must have the feature level for that.
+    /// Whether some people resume their sessions.
     pub resumes: bool,
     /// Whether a backend guards some rooms. Where it guards messages, people ping instead of setting a status and retracting.
     pub has_backend: bool,

@@ -410,7 +410,7 @@ impl Person {
     async fn ask(&mut self, session: &mut Session<'_>, room: usize, mut act: Act) -> Result<String, End> {
         self.sent += 1;
         let send = format!("{}-{}-{}", self.part().account, self.part().resource, self.sent);
-        if !self.stage.allows(&act) || self.stage.guard(room).strips(&act) {
+        if self.stage.guard(room).strips(&act) {
             act = Act::Ping;
         }
         session.seats[room].complete(&mut act, &send, &mut self.dice);

@@ -9,7 +9,7 @@ use super::Manner;
 use super::backend::Guard;
 use super::cast::Cast;
 use crate::arena::doors::Doors;
-use crate::judge::{Act, Phase};
+use crate::judge::Phase;
 use crate::traffic::recorder::Recorder;
 
 /// The play, as all its people know it.
@@ -49,12 +49,6 @@ pub(super) struct Board {
 }
 
 impl Stage {
-    /// Whether all versions in the cluster can do this.
-    pub fn allows(&self, act: &Act) -> bool {
-        self.manner.has_archives
-            || !matches!(act, Act::Archive { .. } | Act::Retract { .. } | Act::Moderate { .. } | Act::Invite { .. })
-    }
-
     pub fn guard(&self, room: usize) -> Guard {
         if self.manner.has_backend { Guard::of(&self.cast, room, self.manner.seed) } else { Guard::default() }
     }

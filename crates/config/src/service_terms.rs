@@ -199,6 +199,8 @@ fn value(key: &Key, text: &str) -> Value {
 
 #[cfg(test)]
 mod tests {
+    use conclave_cluster::meta::FEATURE_LEVEL;
+
     use super::*;
 
     #[test]
@@ -206,10 +208,9 @@ mod tests {
         let cluster =
             [("domain", "h"), ("service_domain", "c"), ("accounts", "host"), ("site_domains", "s"), (MORE_SERVICE_DOMAINS, "bü")];
         let service: ServiceSettings = cluster.iter().map(|(key, value)| (key.to_string(), value.to_string())).collect();
-        let level = Feature::MoreRoomDomains.level();
-        let set = |name, text, service, level| check(name, text).and_then(|text| check_in_cluster(name, &text, service, level));
+        let set = |name, text, service| check(name, text).and_then(|text| check_in_cluster(name, &text, service, FEATURE_LEVEL));
 
-        assert_eq!(set(MORE_SERVICE_DOMAINS, "new bü", &service, level), Ok(()));
+        assert_eq!(set(MORE_SERVICE_DOMAINS, "new bü", &service), Ok(()));
         for (name, text, refusal) in [
             (MORE_SERVICE_DOMAINS, "", "must keep bü"),
             (MORE_SERVICE_DOMAINS, "new", "must keep bü"),
@@ -222,13 +223,12 @@ mod tests {
             ("site_domains", "xn--b-eha", "in `more_service_domains`"),
             ("accounts", "here", "must stay host"),
         ] {
-            let refused = set(name, text, &service, level);
+            let refused = set(name, text, &service);
             assert!(refused.as_ref().is_err_and(|why| why.contains(refusal)), "{name} = {text}: {refused:?}");
         }
 
         let without_host = ServiceSettings::from([("accounts".to_owned(), "here".to_owned())]);
-        assert!(set(MORE_SERVICE_DOMAINS, "new", &without_host, level).is_err_and(|why| why.contains("needs a host")));
-        assert!(set(MORE_SERVICE_DOMAINS, "bü new", &service, level - 1).is_err_and(|why| why.contains("feature level")));
+        assert!(set(MORE_SERVICE_DOMAINS, "new", &without_host).is_err_and(|why| why.contains("needs a host")));
     }
 
     #[test]
@@ -242,6 +242,5 @@ mod tests {
         assert!(set("*", level).unwrap().ends_with("room.destroyed request.created request.closed"));
         assert!(set("*", level - 1).unwrap().ends_with("room.destroyed"));
         assert!(set("message.sent request.closed", level - 1).unwrap_err().contains("feature level"));
-        assert!(set("*", Feature::EventFeed.level() - 1).unwrap_err().contains("feature level"));
     }
 }

@@ -190,11 +190,6 @@ impl Class {
         self == Class::OtherVersion
     }
 
-    /// Whether the class tests a protection that nodes below feature level 7 lack, so that it cannot hit mixed versions.
-    pub fn needs_one_version(self) -> bool {
-        matches!(self, Class::ClockYear | Class::GreedyAccount | Class::DiskFills)
-    }
-
     /// The name in plans and histories, such as `kill_home`.
     pub fn name(self) -> &'static str {
         self.traits().name

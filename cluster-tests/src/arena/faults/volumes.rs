@@ -71,7 +71,6 @@ impl Fault for Fills {
         if self.free > self.left && self.halved.elapsed() >= HALVING { self.halve(scene) } else { Ok(()) }
     }
 
-    /// Nodes of older versions have no alarm, so one node is enough.
     fn felt(&mut self, scene: Scene<'_>) -> Option<String> {
         let mut nodes = self.victims.iter().filter(|_| self.free == self.left);
         nodes.find(|node| has_alarm(scene, **node) == Ok(true)).map(|node| format!("node {node} has raised its alarm"))

@@ -191,9 +191,6 @@ impl Site {
 
     /// Runs `cluster verify`, and returns its complaints.
     pub fn verify(&mut self) -> Result<Vec<String>, Finding> {
-        if !self.can_verify() {
-            return Ok(Vec::new());
-        }
         let limit = if self.troubles.impaired.is_empty() { COMMAND_MAX } else { PATIENCE };
         Ok(self.run_for(limit, "cluster verify", &[])?.complaints())
     }

@@ -69,11 +69,9 @@ impl Site {
 
     pub fn remove(&mut self, target: Target, waits: bool) -> Result<(), Finding> {
         let node = self.choose(target)?;
-        if self.can_verify() {
-            self.run("cluster remove", &[&node.to_string(), "--dry-run"])?;
-            if !self.troubles.may_leave(node) && self.is_being_removed(node)? {
-                return Err(Violation::WrongAnswer.found(format!("a dry run has removed node {node}")));
-            }
+        self.run("cluster remove", &[&node.to_string(), "--dry-run"])?;
+        if !self.troubles.may_leave(node) && self.is_being_removed(node)? {
+            return Err(Violation::WrongAnswer.found(format!("a dry run has removed node {node}")));
         }
 
         let outcome = self.ask_to_remove(node, waits.then_some("--wait").as_slice())?;

@@ -97,9 +97,6 @@ fn empty_dir(dir: &Path) -> std::io::Result<()> {
 impl Site {
     fn take(&mut self, step: Step) -> Result<(), Finding> {
         self.retire_removed()?;
-        if self.has_released_nodes() && !step.is_safe_with_releases() {
-            return self.skip("a node runs the released program");
-        }
 
         match step {
             Step::Impair(target, impairment) => self.impair(target, impairment),

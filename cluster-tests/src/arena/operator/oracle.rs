@@ -168,7 +168,7 @@ impl Site {
     fn await_moves(&mut self) -> Result<Vec<String>, Finding> {
         // After a fault, a node may get no homes for minutes. The status warns of that.
         let has_no_warning = self.status()?.warnings.iter().all(|warning| warning.starts_with(NO_BACKUP));
-        let balanced = (self.can_verify() && has_no_warning).then_some("--balanced");
+        let balanced = has_no_warning.then_some("--balanced");
         Ok(self.run("cluster wait", balanced.as_slice())?.complaints())
     }
 
@@ -207,9 +207,7 @@ impl Site {
             return Err(format!("shard {shard} has only the replicas {voters:?}"));
         }
 
-        // Without `verify`, nothing makes a node notice damage.
-        let is_verified = self.can_verify();
-        let is_compared = |item: &Item| item.shard == shard && (is_verified || !item.is_damaged);
+        let is_compared = |item: &Item| item.shard == shard;
         let optional = self.ledger.ids(|item| is_compared(item) && item.duty == Duty::MayLose);
 
         let mut variants = BTreeSet::new();

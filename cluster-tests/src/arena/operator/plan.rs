@@ -234,19 +234,4 @@ impl Step {
                 | Step::FillDisks { .. }
         )
     }
-
-    /// Whether I38 holds for this step while some nodes run a release before 0.21.0.
-    pub fn is_safe_with_releases(self) -> bool {
-        !matches!(
-            self,
-            Step::Impair(_, Impairment::HungDisk | Impairment::CutLink | Impairment::Frozen | Impairment::Isolated)
-                | Step::Damage(_)
-                | Step::FillDisks { .. }
-                | Step::LimitArchives { .. }
-                | Step::Add { small_disk: true }
-                | Step::StartClones
-                | Step::Typo(_)
-                | Step::WrongClocks { .. }
-        )
-    }
 }

@@ -42,8 +42,6 @@ pub(super) struct Site {
     pub ledger: Ledger,
     pub backup: Option<Backup>,
     pub troubles: Troubles,
-    /// Whether the program has `verify`, `remove --dry-run` and the other commands of 0.21.0.
-    pub has_verify: bool,
     /// Counts commands and logins, so that the nodes get them in turn.
     pub turn: usize,
     /// By node. Empty unless the plan has typos.
@@ -105,7 +103,6 @@ impl Site {
             ledger: Ledger::default(),
             backup: None,
             troubles: Troubles::default(),
-            has_verify: false,
             turn: 0,
             apis,
             fates: Fates::default(),
@@ -113,7 +110,6 @@ impl Site {
             step: String::new(),
             findings: Vec::new(),
         };
-        site.has_verify = site.run_without_node("cluster verify", &["--help"])?.is_ok();
         site.place(1, free_address())?;
         site.arena.begin(1)?;
         site.grow_to(setup.nodes as usize)?;
@@ -189,10 +185,6 @@ impl Site {
 
     pub fn has_released_nodes(&self) -> bool {
         self.arena.other.is_some() && self.arena.with_other_program() != self.arena.nodes()
-    }
-
-    pub fn can_verify(&self) -> bool {
-        self.has_verify && !self.has_released_nodes()
     }
 
     /// The nodes at which commands and clients should work. If possible, they are not being removed.

@@ -53,16 +53,12 @@ impl Devices {
     }
 
     /// Records the outboxes, and waits until the devices have read everything.
-    pub async fn look(self, order: &Order, arena: &Arena) -> Result<(), String> {
+    pub async fn look(self, arena: &Arena) -> Result<(), String> {
         let Some(contacts) = self.contacts else { return Ok(()) };
         for node in arena.up() {
-            match block_in_place(|| queries::gauge(arena.http(node)?, OUTBOX_AGE))? {
-                Some(seconds) => {
-                    contacts.around.recorder.record("admin", node, "", Event::Account(AccountEvent::Outbox { seconds }))
-                }
-                None if order.needs_two_versions() => {}
-                None => return Err(format!("node {node} has no metric {OUTBOX_AGE}")),
-            }
+            let age = block_in_place(|| queries::gauge(arena.http(node)?, OUTBOX_AGE))?;
+            let seconds = age.ok_or_else(|| format!("node {node} has no metric {OUTBOX_AGE}"))?;
+            contacts.around.recorder.record("admin", node, "", Event::Account(AccountEvent::Outbox { seconds }));
         }
         contacts.audited(QUIET_MAX).await
     }

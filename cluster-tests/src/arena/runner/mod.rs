@@ -21,8 +21,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::meta::FEATURE_LEVEL;
-use conclave_xmpp::Feature;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::task::{block_in_place, spawn_blocking};
@@ -143,8 +141,7 @@ pub(crate) fn run(
     let mut arena = Arena::start(ground(order, programs, backend.as_ref(), &dir)?)?;
     let past = order.aged.then(|| Past::create(&mut arena)).transpose()?;
     let arena = Arc::new(arena);
-    let level = if order.needs_two_versions() { upgrade::status(&arena)?.feature_level } else { FEATURE_LEVEL };
-    let plan = serde_json::to_string_pretty(&plan(order, programs, level)?).map_err(|error| error.to_string())?;
+    let plan = serde_json::to_string_pretty(&plan(order, programs)?).map_err(|error| error.to_string())?;
     fs::write(dir.join("plan.json"), plan).map_err(io)?;
     let sampling = {
         let arena = arena.clone();
@@ -153,7 +150,7 @@ pub(crate) fn run(
     let stalls = Stalls::begin(recorder.clone(), arena.dir()).map_err(io)?;
     let runtime = Runtime::new().map_err(io)?;
     let mut findings = Vec::new();
-    let lived = runtime.block_on(live(order, level, &arena, backend.as_ref(), &recorder, &mut findings));
+    let lived = runtime.block_on(live(order, &arena, backend.as_ref(), &recorder, &mut findings));
     findings.extend(lived.err());
     // Some tasks of clients may still wait for something. Nothing comes any more.
     runtime.shutdown_timeout(Duration::from_secs(1));
@@ -180,7 +177,6 @@ pub(crate) fn run(
 /// Plays all phases. An error ends the run early.
 async fn live(
     order: &Order,
-    level: u32,
     arena: &Arc<Arena>,
     backend: Option<&BackendSite>,
     recorder: &Recorder,
@@ -193,21 +189,13 @@ async fn live(
     };
     enter(Phase::Setting);
     let mut backend = Backend::begin(backend, order, arena, recorder, phase.subscribe()).await?;
-    let has_archives = Feature::Archives.exists_at(level);
     let (resumes, kept) = (order.resumes(), Some(HISTORY_MAX as usize));
-    let manner = Manner {
-        profile: order.traffic,
-        seed: order.seed,
-        rate: rate(order),
-        kept,
-        has_archives,
-        resumes,
-        has_backend: order.backend,
-    };
+    let manner =
+        Manner { profile: order.traffic, seed: order.seed, rate: rate(order), kept, resumes, has_backend: order.backend };
     let traffic = Traffic::begin(manner, arena.doors(), recorder.clone(), phase.subscribe());
     traffic.arrived(ARRIVED_MAX).await?;
     let mut devices = Devices::begin(order, arena, recorder, phase.subscribe()).await?;
-    let has_phones = order.traffic == Profile::Phones && Feature::Push.exists_at(level);
+    let has_phones = order.traffic == Profile::Phones;
     let phones = if has_phones { Some(phones::begin(order.seed, arena, recorder, phase.subscribe()).await?) } else { None };
     let pinned = outage::prepare(order, arena, recorder, phase.subscribe()).await?;
 
@@ -229,7 +217,7 @@ async fn live(
     least.await;
 
     enter(Phase::Looking);
-    findings.extend(devices.look(order, arena).await.err());
+    findings.extend(devices.look(arena).await.err());
     findings.extend(traffic.quiet(QUIET_MAX).await.err());
     findings.extend(traffic.look().await.err());
     let (on, recorded, rooms) = (arena.clone(), recorder.clone(), traffic.rooms());
@@ -290,13 +278,13 @@ fn ground(order: &Order, programs: &Programs, backend: Option<&BackendSite>, sai
     })
 }
 
-fn plan(order: &Order, programs: &Programs, level: u32) -> Result<RunPlan, String> {
+fn plan(order: &Order, programs: &Programs) -> Result<RunPlan, String> {
     let milliseconds = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     Ok(RunPlan {
         seed: order.seed,
         traffic: order.traffic.name().to_owned(),
         faults: order.faults.iter().map(|class: &Class| class.name().to_owned()).collect(),
-        promises: order.promises().into_iter().filter(|promise| level >= level_of(promise)).map(str::to_owned).collect(),
+        promises: order.promises().into_iter().map(str::to_owned).collect(),
         nodes: order.nodes,
         aged_bytes: order.aged.then_some(aged::DISK_BYTES),
         safety_ms: milliseconds(order.safety),
@@ -305,18 +293,6 @@ fn plan(order: &Order, programs: &Programs, level: u32) -> Result<RunPlan, Strin
         planted: order.planted.clone(),
         program: programs.versions(order)?,
     })
-}
-
-/// The feature level from which a run can test an invariant.
-fn level_of(promise: &str) -> u32 {
-    match promise {
-        "I8" => Feature::Archives.level(),
-        "I26" | "I27" | "I28" | "I29" => Feature::AccountData.level(),
-        "I30" => Feature::Files.level(),
-        "I31" => Feature::Push.level(),
-        "I32" => Feature::FastTokens.level(),
-        _ => 0,
-    }
 }
 
 fn running(arena: &Arena) -> Vec<samples::SampledNode> {

@@ -102,9 +102,6 @@ impl Order {
                 faults.push(more);
             }
         }
-        if faults.iter().any(|class| class.needs_two_versions()) {
-            faults.retain(|class| !class.needs_one_version());
-        }
         // After each round of all classes, the profiles move on by one. So a class does not always meet the same traffic.
         let round = usize::try_from(seed / classes.len() as u64).unwrap_or_default();
         let traffic = profiles[(turn(profiles.len()) + round) % profiles.len()];

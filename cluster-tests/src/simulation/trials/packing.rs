@@ -1,12 +1,12 @@
-//! The feature level rises in a shard that is too large to be packed at once.
+//! A shard has the lists of an old release, and is too large to be packed at once.
 
 use conclave_cluster::shard::entry::ShardChange;
 use conclave_cluster::shard::packing::PackCursor;
-use conclave_xmpp::Feature;
 
 use super::is_result;
 use crate::simulation::SimulatedFault::{Install, KillHome, KillNode, Lag, Move};
 use crate::simulation::crowd::SimulatedCrowd;
+use crate::simulation::log::BEFORE_ALL_OWNERS;
 use crate::simulation::{Chaos, World, WorldSettings, stanzas};
 
 /// With their moderation logs, these rooms make three batches.
@@ -19,17 +19,16 @@ const NAME_BYTES: usize = 200;
 
 /// I21: each checkpoint compares the stored records with a snapshot, and with the other replicas.
 pub fn a_crowd_talks_while_its_shard_is_packed(seed: u64) {
-    let level = Feature::PackedLists.level();
-    let mut world = World::new(seed, WorldSettings { feature_level: level - 1, ..WorldSettings::default() });
+    let mut world = World::new(seed, WorldSettings { holds_packing: true, ..WorldSettings::default() });
     let members: Vec<String> = (0..MEMBERS).map(|number| format!("{number:0NAME_BYTES$}@far")).collect();
     create_rooms(&mut world, &members);
 
     let mut crowd = SimulatedCrowd::gather(&mut world, 3);
+    world.log.holds_packing = false;
+
     let mut chaos = Chaos::of(&[Move, KillHome, KillNode, Lag, Install]);
     for round in 0..3 {
         for node in world.replica_nodes() {
-            world.raise_level(node, level);
-
             let owner = crowd.members[0];
             let affiliation = if round == 1 { "member" } else { "none" };
             if world.clients[owner].connected {
@@ -52,7 +51,9 @@ pub fn a_crowd_talks_while_its_shard_is_packed(seed: u64) {
     world.settle_and_check();
 
     let oracle = world.oracle();
-    assert!(oracle.entries.iter().any(|(_, entry)| matches!(entry.change, ShardChange::Pack { up_to: Some(_) })));
+    let packs_a_part =
+        |change: &ShardChange| matches!(change, ShardChange::Pack { up_to: Some(last) } if last.as_str() != BEFORE_ALL_OWNERS);
+    assert!(oracle.entries.iter().any(|(_, entry)| packs_a_part(&entry.change)));
     assert_eq!(*oracle.replica.shard().pack_cursor(), PackCursor::Done);
 }
 

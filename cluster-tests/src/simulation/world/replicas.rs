@@ -43,12 +43,6 @@ impl World {
         }
     }
 
-    /// Tells one replica of a higher feature level. Replicas that start later know it too.
-    pub fn raise_level(&mut self, id: u32, level: u32) {
-        self.home.feature_level = level;
-        self.tell_settings(id);
-    }
-
     /// Makes an account the only admin of the service.
     pub fn appoint_admin(&mut self, admin: BareJid) {
         self.change_service(&self.replica_nodes(), |service| service.admins = [admin].into());

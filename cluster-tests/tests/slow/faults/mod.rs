@@ -45,7 +45,7 @@ fn a_ring_needs_more_nodes_than_three() {
 }
 
 fn suits_the_versions(class: &Class) -> bool {
-    if released().is_some() { !class.needs_one_version() } else { !class.needs_two_versions() }
+    released().is_some() || !class.needs_two_versions()
 }
 
 /// The program of a released version. Only with it can nodes change their version.

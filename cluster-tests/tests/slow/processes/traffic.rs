@@ -49,8 +49,7 @@ async fn of_every_profile_works_while_nothing_is_broken() {
     for profile in profiles {
         let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("traffic-{}.jsonl", profile.name()));
         let recorder = Recorder::to(&path).unwrap();
-        let manner =
-            Manner { profile, seed, rate: 120, kept: Some(5000), has_archives: true, resumes: false, has_backend: false };
+        let manner = Manner { profile, seed, rate: 120, kept: Some(5000), resumes: false, has_backend: false };
         let played = play(&cluster, manner, &recorder).await;
         let complaints = played.map_or_else(|error| vec![error], |rooms| complaints(&recorder.history(), &rooms, profile));
         if !complaints.is_empty() {

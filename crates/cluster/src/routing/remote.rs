@@ -82,18 +82,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_component_gets_a_slot_and_only_if_all_homes_can_give_one() {
+    fn only_a_component_gets_a_slot() {
         let request = b"<iq type='get' id='1' from='a@far/b' to='upload.h'><request xmlns='urn:xmpp:http:upload:0'/></iq>";
         let request = RemoteStanza::from_text(request).unwrap();
-        let level = Feature::ComponentServices.level();
 
-        for (feature_level, url, expected) in [
-            (level, Some("https://h/files"), "Home(far)"),
-            (level - 1, Some("https://h/files"), "cluster upgrade"),
-            (level, None, "does not serve upload.h"),
-        ] {
+        for (url, expected) in [(Some("https://h/files"), "Home(far)"), (None, "does not serve upload.h")] {
             let uploads = UploadTerms { url: url.map(str::to_owned), ..UploadTerms::default() };
-            let service = Arc::new(Service { feature_level, uploads, ..Service::default() });
+            let service = Arc::new(Service { uploads, ..Service::default() });
             let context = RoutingContext {
                 domain: &BareJid::from_stored("h"),
                 service_domain: &BareJid::from_stored("c"),

@@ -1,7 +1,5 @@
 mod direct_messages;
 
-use conclave_xmpp::Feature;
-
 use super::*;
 
 const VCARD: &str = "<vCard xmlns='vcard-temp'/>";
@@ -105,18 +103,11 @@ const ROWS_WITH_ACCOUNTS: &[Row] = &[
     ("iq get", "hall@rooms", "<query xmlns='jabber:iq:register'/>", "room hall@rooms"),
 ];
 
-const ROWS_BEFORE_VCARDS: &[Row] =
-    &[("iq get", "", VCARD, "reply service-unavailable"), ("iq get", "bob@host", VCARD, "user bob@host")];
-
 #[test]
 fn each_stanza_has_the_destination_of_its_row() {
-    for (feature_level, rows) in [
-        (Feature::AccountVCards.level(), ROWS),
-        (Feature::AccountVCards.level() - 1, ROWS_BEFORE_VCARDS),
-        (Feature::AccountData.level(), ROWS_WITH_ACCOUNTS),
-    ] {
+    for (has_account_features, rows) in [(false, ROWS), (true, ROWS_WITH_ACCOUNTS)] {
         for &(head, to, payload, expected) in rows {
-            let found = describe(route_from_ann(stanza(head, to, payload), feature_level));
+            let found = describe(route_from_ann(stanza(head, to, payload), has_account_features));
             let fits = match (expected.strip_prefix("reply "), found.strip_prefix("reply ")) {
                 (Some(part), Some(reply)) => reply.contains(part),
                 _ => found == expected,
@@ -131,7 +122,7 @@ fn each_stanza_has_the_destination_of_its_row() {
 fn a_request_to_the_server_needs_a_payload() {
     let Stanza::Iq(iq) = stanza("iq result", "host", "") else { unreachable!() };
     let empty = Stanza::Iq(Iq { kind: conclave_xmpp::IqKind::Get, ..iq });
-    assert!(describe(route_from_ann(empty, Feature::AccountVCards.level())).contains("bad-request"));
+    assert!(describe(route_from_ann(empty, false)).contains("bad-request"));
 }
 
 fn stanza(head: &str, to: &str, payload: &str) -> Stanza {
@@ -142,16 +133,16 @@ fn stanza(head: &str, to: &str, payload: &str) -> Stanza {
     Stanza::from_text(text.as_bytes()).unwrap()
 }
 
-fn route_from_ann(stanza: Stanza, feature_level: u32) -> Destination {
+fn route_from_ann(stanza: Stanza, has_account_features: bool) -> Destination {
     let jid = |text| BareJid::parse(text).unwrap();
     let context = RoutingContext {
         domain: &jid("host"),
         service_domain: &jid("rooms"),
-        service: &|| Arc::new(Service { feature_level, admins: vec![jid("ann@host")], ..Service::default() }),
+        service: &|| Arc::new(Service { admins: vec![jid("ann@host")], ..Service::default() }),
         now: || Timestamp(60_000),
         random: || [7; 32],
         uptime: &|| 42,
-        has_account_features: Feature::AccountData.exists_at(feature_level),
+        has_account_features,
         components: &Vec::new,
         has_blocklist: &|| false,
     };

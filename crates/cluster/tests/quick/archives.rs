@@ -7,6 +7,7 @@ use std::sync::Arc;
 use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::edge::{Edge, PATIENCE_MS};
 use conclave_cluster::home::{HomeOutput, HomeSettings, Job, JobResult};
+use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, ReplicaDriverOutput};
 use conclave_muc::archive::{ArchivedMessage, InMemory, LookedUp, Lookup, look_up};
 use conclave_muc::effect::GroupchatMessage;
@@ -17,7 +18,7 @@ use crate::bench::*;
 
 #[test]
 fn each_room_has_an_archive_of_its_own() {
-    let mut bench = Bench::at_level(3);
+    let mut bench = Bench::rewriting(|entry| entry.archives = false);
     let rooms = ["r@c", "s@c", "t@c"];
     for room in rooms {
         for stanza in [join("Ann"), open(), say("one"), say("two")] {
@@ -26,7 +27,8 @@ fn each_room_has_an_archive_of_its_own() {
         }
     }
     assert!(bench.kept().is_empty());
-    bench.replica.set(HomeSettings { grace_ms: 1000, sessions_per_account_max: 10, feature_level: 4 });
+
+    bench.rewrite = None;
     bench.begin_again(0);
     bench.commit_all();
     bench.ask_by(HERE, "ann", "s@c", say("three"));
@@ -45,20 +47,19 @@ fn each_room_has_an_archive_of_its_own() {
     assert_eq!(all.len(), rooms.len(), "{archives:?}");
 }
 
-/// Without another activation, the first message of one room would close the archive for what other rooms have kept so far.
 #[test]
 fn a_home_begins_another_activation_when_the_feature_level_rises() {
     let settings = |feature_level| HomeSettings { grace_ms: 1000, sessions_per_account_max: 10, feature_level };
-    let mut driver = ReplicaDriver::new(HERE, settings(3), Arc::default(), 0);
+    let mut driver = ReplicaDriver::new(HERE, settings(FEATURE_LEVEL - 1), Arc::default(), 0);
     let proposed = |driver: &mut ReplicaDriver<u8>, now| {
         driver.tick(Moment { now, time: Timestamp(now), disk_full: false });
         std::iter::from_fn(|| driver.next_output()).filter(|output| matches!(output, ReplicaDriverOutput::Propose { .. })).count()
     };
     driver.note_leader(KnownLeader::Us(1), Moment { now: 0, time: Timestamp(0), disk_full: false });
     assert_eq!(proposed(&mut driver, 1), 1);
-    driver.set(settings(3), Arc::default());
+    driver.set(settings(FEATURE_LEVEL - 1), Arc::default());
     assert_eq!(proposed(&mut driver, 2), 0);
-    driver.set(settings(4), Arc::default());
+    driver.set(settings(FEATURE_LEVEL), Arc::default());
     assert_eq!(proposed(&mut driver, 3), 1);
 }
 
@@ -120,20 +121,18 @@ fn a_retraction_finds_a_correction_in_flight_and_keeps_its_place() {
 
 #[test]
 fn the_history_of_a_quiet_room_expires_with_the_archive() {
-    for (level, left) in [(5, 2), (6, 1)] {
-        let mut bench = Bench::at_level(level);
-        [join("Ann"), open(), say("old")].into_iter().for_each(|stanza| drop(bench.ask("ann", stanza)));
-        bench.commit_all();
-        bench.begin_again(2 * 86_400_000);
-        bench.ask("ann", say("new"));
-        let (service, mut out) = (conclave_muc::Service { archive_days: 1, ..Default::default() }, Vec::new());
-        if let Some((home, shard)) = bench.replica.home_mut() {
-            home.trim_histories(shard, &service, 0, &mut out);
-        }
-        bench.sort(out);
-        bench.commit_all();
-        assert_eq!(bench.replica.shard().room(&bench.room).unwrap().state().unwrap().history.len(), left, "level {level}");
+    let mut bench = Bench::new();
+    [join("Ann"), open(), say("old")].into_iter().for_each(|stanza| drop(bench.ask("ann", stanza)));
+    bench.commit_all();
+    bench.begin_again(2 * 86_400_000);
+    bench.ask("ann", say("new"));
+    let (service, mut out) = (conclave_muc::Service { archive_days: 1, ..Default::default() }, Vec::new());
+    if let Some((home, shard)) = bench.replica.home_mut() {
+        home.trim_histories(shard, &service, 0, &mut out);
     }
+    bench.sort(out);
+    bench.commit_all();
+    assert_eq!(bench.replica.shard().room(&bench.room).unwrap().state().unwrap().history.len(), 1);
 }
 
 /// Ann asks by way of an edge. Her room has two messages. The home's answer is the bench's last frame.

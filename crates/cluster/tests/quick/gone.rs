@@ -11,8 +11,8 @@ use crate::bench::{Bench, checkpoint, configure, iq, join, open, say};
 const MONTH_MS: u64 = 31 * 24 * 3_600_000;
 
 /// A home whose only room was persistent and has been destroyed.
-fn destroyed(level: u32) -> Bench {
-    let mut bench = Bench::at_level(level);
+fn destroyed() -> Bench {
+    let mut bench = Bench::new();
     let destroy = Element::new("query", ns::MUC_OWNER).with_child(Element::new("destroy", ns::MUC_OWNER));
     bench.ask_each("ann", [join("Ann"), configure("muc#roomconfig_persistentroom", "1"), iq("set", "o", destroy)]);
     bench
@@ -25,7 +25,7 @@ fn keys(bench: &Bench) -> Vec<String> {
 
 #[test]
 fn a_tombstone_is_one_record_and_no_room() {
-    let mut bench = destroyed(4);
+    let mut bench = destroyed();
     assert_eq!(keys(&bench), ["room/r@c\0grave"]);
     assert_eq!((bench.replica.shard().room_count(), bench.replica.shard().room_lines_at(None, Timestamp(0)).len()), (0, 0));
     assert!(bench.ask("bob", join("Bob"))[0].contains("<gone "));
@@ -40,7 +40,7 @@ fn a_tombstone_is_one_record_and_no_room() {
 
 #[test]
 fn the_record_goes_when_its_time_is_over() {
-    let mut bench = destroyed(4);
+    let mut bench = destroyed();
     let mut stored = bench.replica.shard().freeze().collect::<std::collections::BTreeMap<_, _>>();
     bench.replica.changes();
     bench.begin_again(MONTH_MS - 10);
@@ -53,7 +53,7 @@ fn the_record_goes_when_its_time_is_over() {
 
 #[test]
 fn a_room_that_is_made_there_again_has_no_tombstone() {
-    let mut bench = destroyed(4);
+    let mut bench = destroyed();
     let mut service = conclave_muc::Service::clone(&bench.context.service);
     service.admins = vec![bench::session("ann").jid.to_bare()];
     bench.context.service = service.into();
@@ -64,15 +64,10 @@ fn a_room_that_is_made_there_again_has_no_tombstone() {
 
 #[test]
 fn a_jump_of_the_clock_ends_no_kept_archive() {
-    for (case, level, real_ms, is_kept) in [
-        ("the month is not over", 9, MONTH_MS - 1, true),
-        ("it is over", 9, MONTH_MS, false),
-        ("older nodes", 8, MONTH_MS - 1, false),
-    ] {
-        let mut bench = Bench::at_level(level);
+    for (case, real_ms, is_kept) in [("the month is not over", MONTH_MS - 1, true), ("it is over", MONTH_MS, false)] {
+        let mut bench = Bench::new();
         let destroy = Element::new("query", ns::MUC_OWNER).with_child(Element::new("destroy", ns::MUC_OWNER));
-        let service = Arc::make_mut(&mut bench.context.service);
-        (service.feature_level, service.admins) = (level, vec![bench::session("ann").jid.to_bare()]);
+        Arc::make_mut(&mut bench.context.service).admins = vec![bench::session("ann").jid.to_bare()];
         let [persist, keep] = ["muc#roomconfig_persistentroom", "muc#roomconfig_keeparchive"].map(|field| configure(field, "1"));
         bench.ask_each("ann", [join("Ann"), persist, keep, say("before"), iq("set", "o", destroy)]);
         let archive = bench.kept()[0].archive;
@@ -88,12 +83,4 @@ fn a_jump_of_the_clock_ends_no_kept_archive() {
         bench.ask_each("ann", [join("Ann"), open(), say("after")]);
         assert_eq!(bench.kept().last().unwrap().archive == archive, is_kept, "{case}");
     }
-}
-
-#[test]
-fn older_nodes_are_not_told_of_tombstones() {
-    let mut bench = destroyed(3);
-    assert_eq!(keys(&bench), Vec::<String>::new());
-    bench.ask("bob", join("Bob"));
-    assert_eq!(bench.log.len(), 1, "the address is free at once");
 }

@@ -1,9 +1,11 @@
-//! In a cluster of an earlier feature level, nodes write only fields and kinds that programs of that level know. Replicas with
+//! In a cluster of the previous release's feature level, nodes write only fields and kinds that programs of that level know. Replicas with
 //! such programs would drop other fields, and then differ from the others.
 
 use conclave_accounts::{Account, AccountRequest, Secret};
-use conclave_cluster::meta::{ApiToken, Authority, Meta, MetaChange, MetaRequest, NewNode, Team, TeamRequest, UnixSeconds};
-use conclave_cluster::shard::entry::ShardChange;
+use conclave_cluster::meta::{
+    ApiToken, Authority, FEATURE_LEVEL, FEATURE_LEVEL_MIN, Meta, MetaChange, MetaRequest, NewNode, Team, TeamRequest, UnixSeconds,
+};
+use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
 use conclave_cluster::wire::log::encode;
 use conclave_cluster::wire::meta::encode_entry;
 use conclave_muc::Origin;
@@ -16,14 +18,24 @@ use crate::wire::Released;
 
 const NONE: Vec<String> = Vec::new();
 
+/// The releases at whose levels this program serves.
+fn served() -> impl Iterator<Item = &'static (u32, Released)> {
+    assert!(Released::all().iter().any(|(level, _)| *level == FEATURE_LEVEL_MIN), "the lowest level has no archive");
+    Released::all().iter().filter(|(level, _)| *level >= FEATURE_LEVEL_MIN)
+}
+
+fn with_newest_flags(change: ShardChange) -> ShardEntry {
+    ShardEntry { trashes_temporary: true, dates_members: true, ..entry(change) }
+}
+
 #[test]
 fn entries_of_an_earlier_level_have_no_field_that_came_later() {
     let presence = Some("p".into());
     let origin = Origin { session: session(), attachment: Attachment(5), number: 12, floor: 11, iq: Some("i".into()), presence };
-    for &(level, ref released) in Released::all() {
+    for &(level, ref released) in served() {
         for change in changes() {
             let change = ShardChange::Room { room: bare("r@c"), origin: Some(origin.clone()), change };
-            let entry = entry(change);
+            let entry = with_newest_flags(change);
             assert_eq!(released.unknown(".conclave.log.v1.Entry", &encode(&entry, level)), NONE, "level {level}: {entry:?}");
         }
     }
@@ -32,7 +44,7 @@ fn entries_of_an_earlier_level_have_no_field_that_came_later() {
 /// Replicas must keep the same bytes. So the records that follow from old entries may not have new fields.
 #[test]
 fn records_of_a_room_that_an_earlier_level_made_have_no_field_that_came_later() {
-    for &(level, ref released) in Released::all() {
+    for &(level, ref released) in served() {
         let mut bench = Bench::at_level(level);
         let asked = [("ann", join("Ann")), ("ann", say("before")), ("ann", open()), ("bob", join("Bob")), ("bob", say("hi"))];
         for (who, stanza) in asked {
@@ -40,9 +52,7 @@ fn records_of_a_room_that_an_earlier_level_made_have_no_field_that_came_later() 
             bench.commit_all();
         }
         let records: Vec<_> = bench.replica.shard().freeze().collect();
-        let is_packed = Feature::PackedLists.exists_at(level);
-        let affiliations = if is_packed { ("affiliates", ".Affiliates") } else { ("affiliate/", ".Affiliate") };
-        let parts = [("head", ".Head"), ("occupant/", ".Occupant"), affiliations, ("history/", ".Message")];
+        let parts = [("head", ".Head"), ("occupant/", ".Occupant"), ("affiliates", ".Affiliates"), ("history/", ".Message")];
         for (part, message) in parts {
             let prefix = format!("room/r@c\0{part}");
             let of_part: Vec<_> = records.iter().filter(|(key, _)| key.starts_with(prefix.as_bytes())).collect();
@@ -123,7 +133,7 @@ fn unknown_to_meta(level: u32, released: &Released) -> Vec<String> {
 
 #[test]
 fn meta_writes_nothing_that_programs_of_the_cluster_s_level_do_not_know() {
-    for &(level, ref released) in Released::all() {
+    for &(level, ref released) in served() {
         assert_eq!(unknown_to_meta(level, released), NONE, "level {level}");
     }
 }
@@ -131,32 +141,23 @@ fn meta_writes_nothing_that_programs_of_the_cluster_s_level_do_not_know() {
 /// This shows that the checks can fail.
 #[test]
 fn entries_of_a_later_level_have_fields_that_an_earlier_one_does_not_know() {
-    let [(_, level_1), (_, level_2), ..] = Released::all() else { panic!("levels 1 and 2 are released") };
-    let change = ShardChange::Room { room: bare("r@c"), origin: None, change: changes().remove(0) };
-    let entry = entry(change);
-    let unknown = level_1.unknown(".conclave.log.v1.Entry", &encode(&entry, 2));
-    assert_eq!(unknown, [".conclave.log.v1.Seat has no field 4", ".conclave.log.v1.Creation has no field 3"]);
-    let unknown = unknown_to_meta(3, level_2);
-    let expected = [10, 11, 12].map(|field| format!(".conclave.meta.v1.Change has no field {field}"));
-    assert_eq!(unknown, [&expected[..], &[".conclave.meta.v1.Head has no field 7".to_owned()]].concat());
+    let (_, previous) = served().next().unwrap();
+    let entry = with_newest_flags(ShardChange::TeamRevision(7));
+    let unknown = previous.unknown(".conclave.log.v1.Entry", &encode(&entry, FEATURE_LEVEL));
+    assert_eq!(unknown, [75, 88].map(|field| format!(".conclave.log.v1.Entry has no field {field}")));
+
+    let (_, first) = &Released::all()[0];
+    assert_ne!(unknown_to_meta(FEATURE_LEVEL_MIN, first), NONE);
 }
 
 #[test]
-fn the_manual_lists_each_feature_at_its_level() {
+fn the_manual_lists_each_feature_of_the_newest_level() {
     let page = include_str!("../../../../docs/formats.md");
-    let rows = page.lines().skip_while(|line| !line.starts_with("| Level |")).skip(2).take_while(|line| line.starts_with('|'));
-    let level_and_features = |row: &str| {
-        let cells: Vec<&str> = row.split('|').map(str::trim).collect();
-        format!("{}: {}", cells[1], cells[3])
-    };
-    let listed: Vec<String> = rows.map(level_and_features).collect();
+    let row = page.lines().find(|line| line.starts_with(&format!("| {FEATURE_LEVEL} |"))).expect("the level has a row");
+    let listed = row.split('|').map(str::trim).nth(3).unwrap();
 
-    let describe = |features: &[Feature]| {
-        let summaries: Vec<&str> = features.iter().map(|feature| feature.summary()).collect();
-        format!("{}: {}", features[0].level(), summaries.join(" "))
-    };
-    let known: Vec<String> = Feature::ALL.chunk_by(|one, next| one.level() == next.level()).map(describe).collect();
+    let newest = Feature::ALL.iter().filter(|feature| feature.level() == FEATURE_LEVEL);
+    let summaries: Vec<&str> = newest.map(|feature| feature.summary()).collect();
 
-    assert_eq!(listed, known);
-    assert_eq!(known.len(), conclave_cluster::meta::FEATURE_LEVEL as usize);
+    assert_eq!(listed, summaries.join(" "));
 }

@@ -22,9 +22,8 @@ fn message(rest: &str) -> RequestKind {
 }
 
 /// The requests that reach a home that returns after the first request has timed out.
-fn passed_after(first: &str, has_repairs: bool) -> Vec<u64> {
+fn passed_after(first: &str) -> Vec<u64> {
     let mut edge = EdgeDriver::new(0, HERE, NoSessions, 0);
-    edge.note_seat_repairs(has_repairs);
     edge.ask(request("far", 1, message(first)), 0);
 
     for (number, rest) in (2..).zip([LINE, FOR_REPAIR, DIRECT, FOR_CLIENT]) {
@@ -40,13 +39,8 @@ fn passed_after(first: &str, has_repairs: bool) -> Vec<u64> {
 
 #[test]
 fn the_timeout_of_a_line_takes_the_later_lines_of_its_session_and_nothing_else() {
-    assert_eq!([LINE, FOR_REPAIR].map(|first| passed_after(first, true)), [[4, 5, 6, 8], [4, 5, 6, 8]]);
-    assert_eq!(passed_after(DIRECT, true), [2, 3, 4, 5, 6, 7, 8]);
-}
-
-#[test]
-fn without_repairs_the_later_lines_still_arrive() {
-    assert_eq!(passed_after(LINE, false), [2, 3, 4, 5, 6, 7, 8]);
+    assert_eq!([LINE, FOR_REPAIR].map(passed_after), [[4, 5, 6, 8], [4, 5, 6, 8]]);
+    assert_eq!(passed_after(DIRECT), [2, 3, 4, 5, 6, 7, 8]);
 }
 
 #[test]

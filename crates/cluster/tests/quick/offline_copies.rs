@@ -3,12 +3,11 @@
 use std::sync::Arc;
 
 use conclave_cluster::home::Directory;
-use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_muc::moving::{ImportPlan, LaterDecisions};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_muc::{BackendSettings, OwnDomains, RoomPrefixes};
 use conclave_xmpp::access::Sanctions;
-use conclave_xmpp::{BareJid, Element, Feature, ns, stanza_text};
+use conclave_xmpp::{BareJid, Element, ns, stanza_text};
 
 use crate::bench::{Bench, admin, configure, iq, item, join, say};
 
@@ -25,11 +24,10 @@ fn directory(has_accounts: bool) -> Directory {
 }
 
 /// Ann is in her private group. Bob and Cat are absent members.
-fn group(feature_level: u32, has_accounts: bool) -> Bench {
-    let mut bench = Bench::at_level(feature_level);
+fn group(has_accounts: bool) -> Bench {
+    let mut bench = Bench::new();
     let service = Arc::make_mut(&mut bench.context.service);
     service.domains = directory(has_accounts).domains;
-    service.feature_level = feature_level;
     service.room_messages_per_second = 0;
     bench.replica.note_directory(directory(has_accounts));
 
@@ -40,7 +38,7 @@ fn group(feature_level: u32, has_accounts: bool) -> Bench {
 
 /// The same behind a host, and Bob has the wish.
 fn wished() -> Bench {
-    let mut bench = group(FEATURE_LEVEL, false);
+    let mut bench = group(false);
     register(&mut bench, "bob", Some("1"));
     bench
 }
@@ -182,12 +180,11 @@ fn a_room_takes_a_hundred_wishes() {
 }
 
 #[test]
-fn an_own_account_and_a_lower_feature_level_have_no_wish() {
-    for mut bench in [group(FEATURE_LEVEL, true), group(Feature::OfflineCopies.level() - 1, false)] {
-        assert!(register(&mut bench, "bob", Some("1")).contains("type='result'"));
-        assert_eq!(shown_wish(&mut bench), None);
-        assert_eq!(talk(&mut bench, say("hi")), [""; 0]);
-    }
+fn an_own_account_has_no_wish() {
+    let mut bench = group(true);
+    assert!(register(&mut bench, "bob", Some("1")).contains("type='result'"));
+    assert_eq!(shown_wish(&mut bench), None);
+    assert_eq!(talk(&mut bench, say("hi")), [""; 0]);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use conclave_cluster::home::{HomeOutput, HomeSettings};
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::wire::log::decode;
 use conclave_cluster::{Incarnation, Lives};
-use conclave_xmpp::{Element, Feature, FullJid, Jid, Session, Stanza, Timestamp, ns};
+use conclave_xmpp::{Element, FullJid, Jid, Session, Stanza, Timestamp, ns};
 
 use crate::bench;
 use crate::bench::{Bench, HERE, join, open, ping, request, say, session, to_room};
@@ -167,20 +167,19 @@ fn a_leave_that_is_repeated_does_not_undo_what_came_after_it() {
 }
 
 #[test]
-fn a_stanza_from_user_to_user_is_logged_once_and_who_is_typing_is_not() {
-    let mut bench = Bench::at_level(Feature::AccountData.level() - 1);
+fn a_direct_stanza_is_logged_once_and_who_is_typing_is_not() {
+    let mut bench = Bench::new();
     let bind = |who: &str| {
         RequestKind::Session(SessionRequest::Bind { session: session(who), attachment: Default::default(), options: None })
     };
     bench.put("bob", bind("bob"));
     bench.commit();
     let to = Jid::from(session("bob").jid);
-    let body = Element::new("body", ns::CLIENT).with_text("psst");
-    let message =
-        |payload: Element| Element::new("message", ns::CLIENT).with("to", "bob@h/1").with("type", "chat").with_child(payload);
-    let ask = |payload: Element| RequestKind::DirectStanza(to.clone(), Stanza::from_element(message(payload)).unwrap());
-    let request =
-        Request { session: session("ann"), generation: 0, login_version: 0, stream: None, number: 9, floor: 9, kind: ask(body) };
+    let direct = |name: &str, payload: Element| {
+        let stanza = Element::new(name, ns::CLIENT).with("to", "bob@h/1").with_child(payload);
+        RequestKind::DirectStanza(to.clone(), Stanza::from_element(stanza).unwrap())
+    };
+    let request = request("ann", 9, direct("presence", Element::new("status", ns::CLIENT).with_text("psst")));
     assert!(bench.repeat(&request).is_empty(), "not before it is committed");
     bench.repeat(&request);
     assert_eq!(bench.log.len(), 1);
@@ -191,10 +190,10 @@ fn a_stanza_from_user_to_user_is_logged_once_and_who_is_typing_is_not() {
         HomeOutput::Frame(frame) => Some(frame.direct.clone()),
         _ => None,
     });
-    let bytes = b"<message to='bob@h/1' from='ann@h/1' type='chat'><body>psst</body></message>".to_vec();
+    let bytes = b"<presence to='bob@h/1' from='ann@h/1'><status>psst</status></presence>".to_vec();
     assert_eq!(directs.flatten().collect::<Vec<_>>(), [Direct::Stanza { session: session("bob"), node: 1, bytes }]);
     bench.repeat(&request);
-    bench.put("ann", ask(Element::new("composing", ns::CHAT_STATES)));
+    bench.put("ann", direct("message", Element::new("composing", ns::CHAT_STATES)));
     assert!(bench.log.is_empty());
 }
 

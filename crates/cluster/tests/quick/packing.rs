@@ -9,14 +9,14 @@ use conclave_accounts::features::teams::TeamMark;
 use conclave_accounts::{AccountStep, DataChange, FullName, SessionChange};
 use conclave_cluster::Shard;
 use conclave_cluster::home::HomeSettings;
-use conclave_cluster::meta::with_archive;
+use conclave_cluster::meta::{FEATURE_LEVEL, with_archive};
 use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, ReplicaDriverOutput};
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
 use conclave_cluster::shard::idle_data::{IdlePass, SharedGenerations};
 use conclave_cluster::shard::packing::PackCursor;
 use conclave_muc::change::{Announcement, Destruction, Item, Moderation, WholeRoom};
 use conclave_muc::{Actor, Affiliation, Change, RoomConfig};
-use conclave_xmpp::{BareJid, Feature, Fragment, Timestamp};
+use conclave_xmpp::{BareJid, Fragment, Timestamp};
 use proptest::prelude::*;
 
 use crate::bench::{HERE, checkpoint};
@@ -319,8 +319,8 @@ fn the_shards_of_a_node_share_the_names_of_deleted_accounts_once_they_agree() {
 struct RestoredHome(ReplicaDriver<u64>);
 
 impl RestoredHome {
-    fn of(shard: &Shard, feature_level: u32) -> RestoredHome {
-        let settings = HomeSettings { grace_ms: 1000, sessions_per_account_max: 10, feature_level };
+    fn of(shard: &Shard) -> RestoredHome {
+        let settings = HomeSettings { grace_ms: 1000, sessions_per_account_max: 10, feature_level: FEATURE_LEVEL };
         let mut driver = ReplicaDriver::new(HERE, settings, Arc::default(), 0);
         driver.replica_mut().count_writes_in(Arc::default());
 
@@ -364,20 +364,19 @@ fn at(now: u64) -> Moment {
 }
 
 #[test]
-fn the_activation_packs_a_small_shard_once_the_cluster_has_the_level() {
+fn the_activation_packs_a_small_shard() {
     let small = filled(2, 3).shard;
-    let level = Feature::PackedLists.level();
-    for (level, cursor) in [(level - 1, PackCursor::NotBegun), (level, PackCursor::Done)] {
-        let mut home = RestoredHome::of(&small, level);
-        assert!(!home.tick(at(100)));
-        assert_eq!(*home.shard().pack_cursor(), cursor);
-    }
+    assert_eq!(*small.pack_cursor(), PackCursor::NotBegun);
+
+    let mut home = RestoredHome::of(&small);
+    assert!(!home.tick(at(100)));
+    assert_eq!(*home.shard().pack_cursor(), PackCursor::Done);
 }
 
 #[test]
 fn a_home_paces_the_packing_and_its_successor_resumes() {
     // Two rooms and two accounts make a batch.
-    let mut home = RestoredHome::of(&filled(7, 170).shard, Feature::PackedLists.level());
+    let mut home = RestoredHome::of(&filled(7, 170).shard);
     assert!(!home.tick(Moment { disk_full: true, ..at(100) }));
     assert!(home.tick(at(200)));
     assert_eq!(home.shard().pack_cursor().jid(), Some(&account(1)));
@@ -388,7 +387,7 @@ fn a_home_paces_the_packing_and_its_successor_resumes() {
     assert!(home.tick(at(1200)));
     assert!(!home.tick(at(9000)), "the last batch is not saved");
 
-    let mut successor = RestoredHome::of(home.shard(), Feature::PackedLists.level());
+    let mut successor = RestoredHome::of(home.shard());
     assert!(successor.tick(at(100)));
     assert_eq!(successor.shard().pack_cursor().jid(), Some(&account(5)));
 

@@ -3,7 +3,7 @@
 use conclave_cluster::delivery::request::{RequestKind, Resume};
 use conclave_cluster::home::Directory;
 use conclave_muc::{BackendSettings, OwnDomains, RoomPrefixes};
-use conclave_xmpp::{BareJid, Element, Feature, ns};
+use conclave_xmpp::{BareJid, Element, ns};
 
 use crate::bench::{Bench, admin, configure, finds, iq, item, join, open, request, say, to_room};
 
@@ -38,7 +38,8 @@ fn a_private_group_announces_its_talk_to_the_other_members_twice_a_minute() {
 }
 
 /// A site without push. Ann owns the room, Bob is a member with a seat, and Cat one without.
-fn private_group(mut bench: Bench, has_activity_notices: bool) -> Bench {
+fn private_group(has_activity_notices: bool) -> Bench {
+    let mut bench = Bench::new();
     let [accounts, rooms] = ["h", "c"].map(BareJid::from_stored);
     let domains = OwnDomains { accounts, rooms, more_rooms: Vec::new(), has_accounts: true, has_gateway: false };
     bench.replica.note_directory(Directory { domains, has_activity_notices, ..Directory::default() });
@@ -55,7 +56,7 @@ fn notified(bench: &mut Bench) -> String {
 
 #[test]
 fn activity_notices_pause_two_seconds_and_skip_a_member_removed_meanwhile() {
-    let mut bench = private_group(Bench::new(), true);
+    let mut bench = private_group(true);
     assert_eq!(notified(&mut bench), "ann@h cat@h");
     assert_eq!(notified(&mut bench), "");
     bench.ask_each("ann", [admin([item("cat@h", "none")])]);
@@ -67,7 +68,7 @@ fn activity_notices_pause_two_seconds_and_skip_a_member_removed_meanwhile() {
 
 #[test]
 fn a_moderator_s_retraction_causes_an_activity_notice() {
-    let mut bench = private_group(Bench::new(), true);
+    let mut bench = private_group(true);
     notified(&mut bench);
     let time = bench.context.now;
     bench.run(|replica, out| replica.tick(2_000, time, out));
@@ -78,17 +79,16 @@ fn a_moderator_s_retraction_causes_an_activity_notice() {
 }
 
 #[test]
-fn activity_notices_need_the_setting_the_feature_level_and_access_to_the_archive() {
-    assert_eq!(notified(&mut private_group(Bench::new(), false)), "");
-    assert_eq!(notified(&mut private_group(Bench::at_level(Feature::ActivityNotices.level() - 1), true)), "");
+fn activity_notices_need_the_setting_and_access_to_the_archive() {
+    assert_eq!(notified(&mut private_group(false)), "");
 
     for (option, value, expected) in [("roomsecret", "hush", "ann@h"), ("enablearchiving", "0", ""), ("membersonly", "0", "")] {
-        let mut bench = private_group(Bench::new(), true);
+        let mut bench = private_group(true);
         bench.ask_each("ann", [configure(&format!("muc#roomconfig_{option}"), value)]);
         assert_eq!(notified(&mut bench), expected, "{option}");
     }
 
-    let mut bench = private_group(Bench::new(), true);
+    let mut bench = private_group(true);
     let settings =
         BackendSettings { guarded_joins: RoomPrefixes::from_stored(vec!["r".to_owned()]), ..BackendSettings::default() };
     bench.run(|replica, out| replica.note_backend_settings(settings, out));

@@ -127,11 +127,9 @@ fn a_deleted_account_loses_its_vcard_before_its_name_is_free() {
 }
 
 #[test]
-fn a_room_names_an_account_only_for_a_get_of_an_occupant_at_level_4() {
-    for (level, who, kind, is_named) in
-        [(4, "bob", "get", true), (4, "bob", "set", false), (4, "cid", "get", false), (3, "bob", "get", false)]
-    {
-        let mut bench = Bench::at_level(level);
+fn a_room_names_an_account_only_for_a_get_of_an_occupant() {
+    for (who, kind, is_named) in [("bob", "get", true), ("bob", "set", false), ("cid", "get", false)] {
+        let mut bench = Bench::new();
         for (who, stanza) in [("ann", join("Ann")), ("ann", bench::open()), ("bob", join("Bob"))] {
             bench.ask(who, stanza);
         }
@@ -140,9 +138,4 @@ fn a_room_names_an_account_only_for_a_get_of_an_occupant_at_level_4() {
         let kind = RequestKind::Room(bench.room.clone(), Stanza::from_text(iq.as_bytes()).unwrap().into());
         assert_eq!(verdict(&mut bench, who, 9, kind), if is_named { Verdict::AskAccount(ann()) } else { Verdict::Done });
     }
-}
-
-#[test]
-fn no_vcard_is_logged_below_level_4() {
-    assert_eq!(verdict(&mut Bench::at_level(3), "ann", 1, RequestKind::SetVCard(card("Ann"))), Verdict::Declined);
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use conclave_cluster::home::HomeSettings;
+use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, ReplicaDriverOutput};
 use conclave_cluster::wire::log;
 use conclave_muc::Service;
@@ -14,8 +15,8 @@ use crate::bench::{Bench, HERE, join, open, say};
 const YEAR: u64 = 365 * 86_400_000;
 
 /// The bench, and the right time.
-fn a_year_ahead(level: u32) -> (Bench, Timestamp) {
-    let mut bench = Bench::at_level(level);
+fn a_year_ahead() -> (Bench, Timestamp) {
+    let mut bench = Bench::new();
     let right = bench.context.now;
     bench.context.now = right.plus(YEAR);
     bench.ask_together([("ann", join("Ann")), ("ann", open())]);
@@ -31,7 +32,7 @@ fn date_of_a_message(bench: &mut Bench) -> Timestamp {
 
 #[test]
 fn only_a_rewind_takes_the_time_back() {
-    let (mut bench, right) = a_year_ahead(7);
+    let (mut bench, right) = a_year_ahead();
     bench.begin_again(0);
     assert_eq!(date_of_a_message(&mut bench), right.plus(YEAR));
 
@@ -52,7 +53,7 @@ fn a_home_that_logged_nothing_meanwhile_is_ahead_too() {
 
 #[test]
 fn a_home_logs_the_clock_gaps_of_its_node() {
-    let settings = HomeSettings { grace_ms: 1000, sessions_per_account_max: 10, feature_level: 9 };
+    let settings = HomeSettings { grace_ms: 1000, sessions_per_account_max: 10, feature_level: FEATURE_LEVEL };
     let mut service = Service::default();
     service.clock_gaps.add(Timestamp(YEAR - 7)..Timestamp(YEAR));
     for (is_confirmed, delay_ms) in [(false, 7), (true, 0)] {
@@ -70,14 +71,8 @@ fn a_home_logs_the_clock_gaps_of_its_node() {
 }
 
 #[test]
-fn a_cluster_with_older_nodes_does_not_rewind() {
-    let (bench, right) = a_year_ahead(6);
-    assert!(!bench.replica.may_rewind(right));
-}
-
-#[test]
 fn homes_whose_time_stands_still_never_run_out_of_stamps() {
-    let (mut bench, right) = a_year_ahead(7);
+    let (mut bench, right) = a_year_ahead();
     for _ in 0..6 {
         bench.ask_each("ann", (0..TIES_MAX / 5).map(|_| say("again")));
         bench.begin_again(0);

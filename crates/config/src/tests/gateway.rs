@@ -49,12 +49,3 @@ fn gateway_settings_without_effect_are_contradictions_but_remote_admins_are_not(
         ["`s2s_push_only` has push.b, but `s2s_allow` or `s2s_deny` excludes it"]
     );
 }
-
-#[test]
-fn values_that_need_a_gateway_wait_for_its_feature_level() {
-    for (key, new, old) in [("accounts", "host", "here"), ("room_creation", "world", "anyone")] {
-        let check = |text, level| check_in_cluster(key, text, &BTreeMap::new(), level);
-        assert!(check(new, 10).unwrap_err().contains("conclave cluster upgrade"));
-        assert_eq!((check(old, 10), check(new, 11)), (Ok(()), Ok(())));
-    }
-}

@@ -65,13 +65,11 @@ fn settings_of_the_service_are_checked_before_they_are_kept() {
 }
 
 #[test]
-fn settings_for_new_rooms_must_fit_the_cluster_s_level_and_limits() {
+fn settings_for_new_rooms_must_fit_the_cluster_s_limits() {
     let service = load(MINIMAL, &[], &[]).settings().of_the_service();
-    for (key, new, old) in [("room_defaults", "historylength=100", ""), ("room_lock_seconds_max", "0", "1")] {
-        assert!(check_in_cluster(key, new, &service, 5).unwrap_err().contains("conclave cluster upgrade"));
-        assert_eq!((check_in_cluster(key, old, &service, 5), check_in_cluster(key, new, &service, 6)), (Ok(()), Ok(())));
-    }
-    let refusal = check_in_cluster("room_defaults", "historylength=101", &service, 6).unwrap_err();
+    assert_eq!(check_in_cluster("room_defaults", "historylength=100", &service, 21), Ok(()));
+
+    let refusal = check_in_cluster("room_defaults", "historylength=101", &service, 21).unwrap_err();
     assert!(refusal.ends_with("historylength must be an integer from 0 to 100"), "{refusal}");
 }
 
@@ -121,16 +119,14 @@ fn a_cluster_from_before_the_guards_overrules_those_of_a_node() {
 }
 
 #[test]
-fn the_settings_for_a_backend_are_normalised_and_need_their_level() {
+fn the_settings_for_a_backend_are_normalised() {
     for (key, text, kept) in [
         ("events", "room.created message.sent room.created", "message.sent room.created"),
         ("guarded_joins", "Live- deal- live-", "deal- live-"),
         ("guarded_messages", "*", "*"),
     ] {
         assert_eq!(check_service_setting(key, text).unwrap(), kept);
-
-        let is_allowed = |text, level| crate::check_in_cluster(key, text, &Default::default(), level).is_ok();
-        assert!(is_allowed(kept, 18) && !is_allowed(kept, 17) && is_allowed("", 17), "{key}");
+        assert_eq!(check_in_cluster(key, kept, &Default::default(), 21), Ok(()), "{key}");
     }
 }
 

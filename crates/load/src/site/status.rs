@@ -75,9 +75,6 @@ impl Status {
 pub async fn ensure_balanced(cluster: &mut SiteCluster) -> Result<()> {
     cluster.ensure_running(&NODES, &[]).await?;
 
-    // A program before 0.21.0 lacks the flag. That must fail now, and not after the timeout.
-    cluster.ask(1, &["cluster", "wait", "--balanced", "--help"]).await?;
-
     let wait = ["cluster", "wait", "--balanced", "--timeout", "5"];
     cluster.wait_until("the cluster is balanced", async |cluster| cluster.ask(1, &wait).await.is_ok()).await
 }

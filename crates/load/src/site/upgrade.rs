@@ -5,7 +5,6 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use conclave_xmpp::Feature;
 use sha2::{Digest as _, Sha256};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep, timeout};
@@ -20,14 +19,8 @@ use crate::{Result, room};
 const ROOM: &str = "upgrade";
 const TALK_EVERY: Duration = Duration::from_millis(50);
 
-/// From the first batch of the packing to the kill.
+/// From the raise of the feature level to the kill.
 const KILL_AFTER: Duration = Duration::from_millis(500);
-
-/// A smaller site may be packed before the kill.
-const PACKING_ACCOUNTS_MIN: usize = 1000;
-
-const PACKING_BEGAN: &str = "event=packing_began";
-const PACKING_ENDED: &str = "event=packing_ended";
 
 /// The interval for watching a start, which on a small site reads all its data in some milliseconds.
 const WATCH_PAUSE: Duration = Duration::from_millis(1);
@@ -62,7 +55,7 @@ pub async fn measure(cluster: &mut SiteCluster, program: &Path, table: &mut Tabl
     let talk = Talk::in_persistent_room(log_in(cluster, 2, SPEAKER).await?, &room, TALK_EVERY).await?;
     drain_and_stop(cluster, 1).await?;
     start(cluster, 1).await?;
-    raise_level_and_kill(cluster, table).await?;
+    raise_level_and_kill(cluster).await?;
 
     let outcome = talk.end_after(outcome).await?;
     table.add("upgrade: time", Figure::time(began.elapsed()));
@@ -110,40 +103,19 @@ async fn kill_in_start(cluster: &mut SiteCluster, node: u16, bytes: u64) -> Resu
 }
 
 /// The node has homes when it is killed. It has them again at the end, so that it answers its share of the export.
-async fn raise_level_and_kill(cluster: &mut SiteCluster, table: &mut Table) -> Result<()> {
+async fn raise_level_and_kill(cluster: &mut SiteCluster) -> Result<()> {
     ensure_balanced(cluster).await?;
     let old_level = Status::of(cluster).await?.feature_level;
     cluster.ask(ABSENT, &["cluster", "upgrade"]).await?;
-    let raised = Instant::now();
-
-    let packs = !Feature::PackedLists.exists_at(old_level) && cluster.accounts() >= PACKING_ACCOUNTS_MIN;
-    if packs {
-        let has_begun = async |cluster: &SiteCluster| cluster.log(ABSENT).is_ok_and(|log| log.contains(PACKING_BEGAN));
-        cluster.wait_until("the packing begins", has_begun).await?;
-    }
 
     sleep(KILL_AFTER).await;
     cluster.check_no_exit()?;
     cluster.kill(&[ABSENT]).await?;
-    let interrupted = shards_being_packed(cluster, ABSENT)?;
     ensure_balanced(cluster).await?;
-
-    let has_ended = async |cluster: &SiteCluster| NODES.iter().all(|node| matches!(shards_being_packed(cluster, *node), Ok(0)));
-    cluster.wait_until("the packing ends", has_ended).await?;
-    if packs {
-        table.add("upgrade: shards in mid-packing at the kill", Figure::count(interrupted));
-        table.add_faults("upgrade: kills that missed the packing", usize::from(interrupted == 0));
-        table.add("upgrade: time until packed and balanced", Figure::time(raised.elapsed()));
-    }
 
     let new_level = Status::of(cluster).await?.feature_level;
     println!("upgrade: killed node {ABSENT} after the feature level went from {old_level} to {new_level}");
     Ok(())
-}
-
-fn shards_being_packed(cluster: &SiteCluster, node: u16) -> Result<usize> {
-    let log = cluster.log(node)?;
-    Ok(log.matches(PACKING_BEGAN).count().saturating_sub(log.matches(PACKING_ENDED).count()))
 }
 
 /// The hash of each file, by its path in the export. Two whole exports would take too much disk.
@@ -181,7 +153,7 @@ impl Export {
         if path.starts_with(&format!("rooms/{ROOM}_")) {
             self.talk = xml.split("<body>").filter_map(|body| body.split_once(' ')?.0.parse().ok()).collect();
         } else {
-            self.hashes.insert(path, Sha256::digest(without_microseconds(xml)).into());
+            self.hashes.insert(path, Sha256::digest(xml).into());
         }
     }
 
@@ -199,17 +171,4 @@ impl Export {
             println!("  with --dir, the second export stays in {}", self.folder.keep().display());
         }
     }
-}
-
-/// Archives store milliseconds. From version 0.14.0 on, an export numbers the messages of one millisecond with three more digits.
-fn without_microseconds(xml: &str) -> String {
-    const ATTRIBUTE: &str = " stamp='";
-    const KEPT: usize = "2000-01-01T00:00:00.000".len();
-
-    let shorten = |piece: &str| {
-        let rest = piece.get(KEPT + 3..).filter(|rest| rest.starts_with("Z'"))?;
-        Some(format!("{}{rest}", piece.get(..KEPT)?))
-    };
-    let pieces: Vec<String> = xml.split(ATTRIBUTE).map(|piece| shorten(piece).unwrap_or_else(|| piece.to_owned())).collect();
-    pieces.join(ATTRIBUTE)
 }

@@ -1,7 +1,7 @@
 //! The service mutes accounts by their JIDs.
 
 use conclave_muc::service_request::ServiceRequest;
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::BareJid;
 
 use crate::stage::{Stage, admin, configure, join};
 
@@ -65,7 +65,7 @@ fn the_end_of_a_mute_gives_voice_only_to_those_who_had_it() {
 }
 
 #[test]
-fn owners_a_full_list_and_an_old_level_refuse_a_mute() {
+fn owners_and_a_full_list_refuse_a_mute() {
     let mut stage = Stage::opened();
     assert!((0..500).all(|number| stage.serve(&mute(&format!("u{number}@h"))).contains("type='result'")));
     for (account, expected) in [
@@ -75,10 +75,5 @@ fn owners_a_full_list_and_an_old_level_refuse_a_mute() {
         ("u7@h", "type='result'"),
     ] {
         assert!(stage.serve(&mute(account)).contains(expected), "{account}");
-    }
-
-    stage.service.feature_level = Feature::MessageCalls.level() - 1;
-    for request in [mute("u7@h"), unmute("u7@h")] {
-        assert!(stage.serve(&request).contains("`conclave cluster upgrade`"));
     }
 }

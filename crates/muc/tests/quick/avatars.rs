@@ -3,8 +3,9 @@
 
 use crate::stage;
 use crate::stage::{Stage, Transcript, configure, join};
+use conclave_muc::Change;
 use conclave_muc::service_request::ServiceRequest;
-use conclave_xmpp::BareJid;
+use conclave_xmpp::{BareJid, Fragment};
 use expect_test::expect;
 
 /// The first bytes of a GIF and of a PNG, in base64. Nobody looks at the rest.
@@ -131,15 +132,6 @@ fn a_picture_that_the_room_does_not_take_is_named() {
 }
 
 #[test]
-fn a_room_below_the_feature_level_keeps_no_vcard_and_offers_none() {
-    let mut stage = Stage::opened();
-    stage.service.feature_level = 3;
-    let refused = stage.play(&set("owner", &photo("image/gif", GIF)));
-    assert!(refused.contains("<feature-not-implemented/>") && refused.contains("conclave cluster upgrade"), "{refused}");
-    assert!(!info(&mut stage).contains("vcard-temp"));
-}
-
-#[test]
 fn a_picture_ends_with_its_room() {
     let mut stage = Stage::opened();
     stage.play(&configure(&[("muc#roomconfig_persistentroom", "1")]));
@@ -166,14 +158,24 @@ fn a_presence_that_says_nothing_of_a_picture_gets_an_empty_update() {
     assert!(shown.contains("<photo>ab</photo>") && !shown.contains(NO_UPDATE), "{shown}");
 }
 
+/// A plain join from before feature level 4.
+fn without_update(change: &mut Change) {
+    if let Change::Join(entered) = change {
+        entered.seat.presence = Fragment::default();
+    }
+}
+
 #[test]
 fn a_client_comes_back_unseen_whether_its_seat_has_the_empty_update_or_not() {
-    for (level, way) in [(3, "ann: ELSEWHERE"), (3, ""), (4, "ann: ELSEWHERE"), (4, "")] {
+    for (is_old, way) in [(true, "ann: ELSEWHERE"), (true, ""), (false, "ann: ELSEWHERE"), (false, "")] {
         let mut stage = Stage::opened();
-        stage.service.feature_level = level;
-        stage.play(&join("ann", "Ann"));
-        assert_eq!(stage.room.seats().all(|(_, seat)| seat.presence.as_str() == NO_UPDATE), level == 4);
-        stage.service.feature_level = 4;
+        if is_old {
+            stage.play_as_logged(without_update, &join("ann", "Ann"));
+        } else {
+            stage.play(&join("ann", "Ann"));
+        }
+        assert_eq!(stage.room.seats().all(|(_, seat)| seat.presence.as_str() == NO_UPDATE), !is_old);
+
         let sent = stage.play(&format!("ann: DETACHED\n{way}\n{}", join("ann", "Ann")));
         assert!(sent.contains("<subject/>") && !sent.contains("owner < "), "{sent}");
     }

@@ -3,7 +3,7 @@
 use conclave_muc::change::Destruction;
 use conclave_muc::service_request::{Listed, NS, RoomOptions, ServiceRequest, ShownOption};
 use conclave_muc::{Context, Outcome};
-use conclave_xmpp::{BareJid, Feature, Stanza, Timestamp};
+use conclave_xmpp::{BareJid, Stanza, Timestamp};
 use expect_test::expect;
 
 use crate::stage::{Stage, admin, join, list};
@@ -294,15 +294,6 @@ fn a_room_is_idle_if_nobody_has_used_it_for_so_long() {
 }
 
 #[test]
-fn a_cluster_of_a_lower_level_says_what_it_lacks() {
-    let mut stage = Stage::opened();
-    stage.service.feature_level = 2;
-    let said = serve(&mut stage, &[say("hi", None), destroy_if_idle(1), create(&[], &[])]);
-    assert_eq!(said.matches("`conclave cluster upgrade`").count(), 3, "{said}");
-    assert!(stage.serve(&kick("Owner")).contains("<status code='307'/>"), "the log of every level has this");
-}
-
-#[test]
 fn a_posted_message_may_have_any_nick_but_a_user_s() {
     let mut stage = Stage::opened();
     stage.play(&admin("owner", "<item jid='ann@h' affiliation='member' nick='Ann'/>"));
@@ -319,8 +310,6 @@ fn a_posted_message_may_have_any_nick_but_a_user_s() {
         assert!(said.contains(expected), "{nick:?}: {said}");
     }
 
-    stage.service.feature_level = Feature::AnnouncementNicks.level() - 1;
-    assert!(stage.serve(&say_as("Herald")).contains("`conclave cluster upgrade`"));
     assert_eq!(stage.kept.len(), 1);
 }
 

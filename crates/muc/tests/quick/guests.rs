@@ -98,13 +98,9 @@ fn the_guests_in_a_room_follow_its_configuration() {
 }
 
 #[test]
-fn no_room_gets_the_field_below_its_feature_level() {
-    for (level, entering) in [(11, BARRED), (12, "role='visitor'")] {
-        let mut stage = Stage::new();
-        stage.service.room_defaults = RoomDefaults::parse(&["guests=visitors".into()], &stage.service).unwrap();
-        stage.service.feature_level = level;
-        stage.play(&(join("owner", "Owner") + &configure(&[(GUESTS, "visitors")])));
-        stage.service.feature_level = 12;
-        has(&stage.play(&join(GUEST, "Guest")), entering);
-    }
+fn a_new_room_admits_guests_by_the_defaults() {
+    let mut stage = Stage::new();
+    stage.service.room_defaults = RoomDefaults::parse(&["guests=visitors".into()], &stage.service).unwrap();
+    stage.play(&(join("owner", "Owner") + &configure(&[])));
+    has(&stage.play(&join(GUEST, "Guest")), "role='visitor'");
 }

@@ -296,17 +296,6 @@ fn the_next_account_of_a_name_inherits_no_hat() {
 }
 
 #[test]
-fn there_are_no_hats_below_the_feature_level() {
-    let mut stage = with_guests();
-    stage.service.feature_level = 3;
-    let script = create(SPEAKER, "Speaker") + &disco("owner", "items", "http://jabber.org/protocol/commands");
-    stage.play(&script).assert_is(expect![[r#"
-        owner < <iq from='r@c' id='h' type='error'><error type='cancel'><item-not-found/><text>the room has no such command</text></error></iq>
-        owner < <iq from='r@c' id='d' type='result'><query xmlns='http://jabber.org/protocol/disco#items' node='http://jabber.org/protocol/commands'/></iq>
-    "#]]);
-}
-
-#[test]
 fn a_list_that_was_sent_before_shows_the_new_hat_and_affiliation() {
     let mut stage = with_guests();
     let leave = |who, nick| format!("{who}: <presence to='r@c/{nick}' type='unavailable'/>\n");

@@ -163,13 +163,9 @@ fn a_retry_adds_only_what_is_missing_and_a_live_message_ends_the_import() {
 }
 
 #[test]
-fn only_the_service_imports_and_only_at_its_feature_level() {
+fn only_the_service_imports() {
     let mut stage = Stage::new();
-    stage.service.feature_level = 13;
     let creation = plan(&stage, "", "").creation();
-    stage.service.feature_level = 12;
-    assert!(stage.serve(&creation).contains("feature level"));
-    stage.service.feature_level = 13;
     assert!(stage.serve(&creation).contains("type='result'"));
     let said = stage.play("admin: <iq id='i' type='set' to='r@c'><import xmlns='urn:conclave:service:1' after=''/></iq>");
     assert!(said.contains("service-unavailable"), "{said}");

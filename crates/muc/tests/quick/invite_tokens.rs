@@ -117,15 +117,6 @@ fn bad_requests_are_refused() {
 }
 
 #[test]
-fn older_nodes_could_not_read_tokens() {
-    let mut stage = closed();
-    stage.service.feature_level = 3;
-    stage.play(&ask("owner", "set", "<request/>")).assert_is(expect![[r#"
-        owner < <iq from='r@c' id='t' type='error'><error type='cancel'><service-unavailable/><text>the room does not support this request</text></error></iq>
-    "#]]);
-}
-
-#[test]
 fn a_token_does_not_stand_for_the_password() {
     let mut stage = Stage::opened();
     let token = issue(&mut stage, "owner", "");

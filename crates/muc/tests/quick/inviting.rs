@@ -172,9 +172,6 @@ fn a_participant_cannot_tell_a_banned_person_from_an_absent_one() {
     stage.play(&(admin("owner", "<item jid='bad@h' affiliation='outcast'/>") + &join("ann", "Ann")));
     // An invitation waits for an absent account, so the inviter hears nothing.
     assert_eq!(stage.play(&invite("ann", "<invite to='bad@h'/>")), "");
-    stage.service.feature_level = 9;
-    let mut sent = |to: &str| stage.play(&invite("ann", &format!("<invite to='{to}'/><invite to='gus@h'/>"))).replace(to, "X");
-    assert_eq!(sent("bad@h"), sent("absent@h"));
 }
 
 #[test]
@@ -278,15 +275,4 @@ fn the_invitations_by_and_for_a_deleted_account_are_forgotten() {
         assert!(told(&mut stage, "gus", "r@c/Ann").is_empty());
         assert_eq!(told(&mut stage, "hen", "r@c/Owner"), ["owner"]);
     }
-}
-
-#[test]
-fn below_feature_level_6_the_room_remembers_no_invitation() {
-    let mut stage = Stage::opened();
-    stage.service.feature_level = 5;
-    stage.play(&configure(&[("muc#roomconfig_membersonly", "1")]));
-    let sent = stage.play(&invite("owner", "<invite to='gus@h'/>"));
-    assert!(sent.contains("affiliation='member'") && sent.contains("invited you"), "{sent}");
-    assert_eq!(remembered(&stage), 0);
-    assert_eq!(told(&mut stage, "gus", "r@c/Owner").len(), 1, "a decline goes by the nick");
 }

@@ -4,7 +4,7 @@ mod defaults;
 
 use crate::stage::{Stage, Transcript, admin, configure, join};
 use conclave_muc::{RoomConfig, Service};
-use conclave_xmpp::{DataForm, Field, FormKind, Timestamp};
+use conclave_xmpp::{DataForm, Feature, Field, FormKind, Timestamp};
 use expect_test::expect;
 
 #[test]
@@ -102,13 +102,16 @@ fn a_form_offers_what_is_accepted() {
 #[test]
 fn a_field_is_not_there_below_its_feature_level() {
     let config = RoomConfig::default();
-    let before = Service { feature_level: 0, ..Service::default() };
-    assert_eq!(config.form(&before).fields, []);
-    let chosen =
-        config.form(&Service::default()).fields.into_iter().find(|field| field.var == "muc#roomconfig_moderatedroom").unwrap();
+    let before = Service { feature_level: Feature::MembershipDates.level() - 1, ..Service::default() };
+    let offered = |service: &Service| {
+        config.form(service).fields.into_iter().find(|field| field.var == "muc#roomconfig_archivesincemembership")
+    };
+    assert_eq!(offered(&before), None);
+
+    let chosen = offered(&Service::default()).unwrap();
     let answer = DataForm::new(FormKind::Submit, "").field(Field { values: vec!["1".to_owned()], ..chosen });
     assert_eq!(config.with(&answer, &before), Ok(config.clone()));
-    assert!(config.with(&answer, &Service::default()).unwrap().moderated);
+    assert!(config.with(&answer, &Service::default()).unwrap().archive_since_membership);
 }
 
 #[test]

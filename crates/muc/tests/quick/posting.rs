@@ -1,7 +1,8 @@
 //! The service posts messages, and retries them.
 
+use conclave_muc::Change;
 use conclave_muc::service_request::post::{Post, stanza_id_of};
-use conclave_xmpp::{BareJid, Feature, Stanza};
+use conclave_xmpp::{BareJid, Stanza};
 
 use crate::stage::{Stage, admin, join};
 
@@ -50,14 +51,21 @@ fn a_room_keeps_all_ids_of_two_minutes_and_refuses_rather_than_forgets() {
     assert!(is_broadcast(&mut stage, 10_000 - 64));
 }
 
+/// A post from before feature level 18.
+fn without_retry_window(change: &mut Change) {
+    if let Change::Announce(announcement) = change {
+        announcement.retry_window = None;
+    }
+}
+
 #[test]
 fn ids_from_before_the_upgrade_still_count() {
     let mut stage = Stage::opened();
-    stage.service.feature_level = Feature::LastingPostIds.level() - 1;
+    stage.as_logged = without_retry_window;
     assert!((0..65).all(|id| stanza_id(&mut stage, id).is_none()));
 
-    stage.service.feature_level += 1;
-    assert!(is_broadcast(&mut stage, 0), "the old level keeps 64");
+    stage.as_logged = |_| {};
+    assert!(is_broadcast(&mut stage, 0), "old entries keep 64");
     assert!(!is_broadcast(&mut stage, 1));
 }
 
@@ -75,11 +83,6 @@ fn a_post_is_checked_and_its_json_stays_text() {
     ] {
         let said = send(&mut stage, post);
         assert!(said.contains(expected), "{expected}: {said}");
-    }
-
-    stage.service.feature_level = Feature::MessageCalls.level() - 1;
-    for post in [json("1"), subject("roses"), from("owner@h")] {
-        assert!(send(&mut stage, post).contains("`conclave cluster upgrade`"));
     }
 }
 

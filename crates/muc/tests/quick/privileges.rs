@@ -1,6 +1,6 @@
 //! What only a service admin may do is noted, and its seats end with its rights.
 
-use conclave_xmpp::Feature;
+use conclave_muc::Change;
 
 use crate::stage::{Stage, admin, configure, join, list};
 
@@ -45,11 +45,17 @@ fn an_admin_who_loses_its_own_affiliation_stays_but_not_as_a_moderator() {
     assert!(stage.follow_settings().contains("code='322'"));
 }
 
+/// A join from before feature level 21.
+fn without_mark(change: &mut Change) {
+    if let Change::Join(entered) = change {
+        entered.is_privileged = false;
+    }
+}
+
 #[test]
 fn a_seat_without_a_mark_ends_if_the_room_is_members_only() {
     let mut stage = room(MEMBERS_ONLY, "none");
-    stage.service.feature_level = Feature::PrivilegedSeats.level() - 1;
-    stage.play(&join("admin", "Admin"));
+    stage.play_as_logged(without_mark, &join("admin", "Admin"));
     assert!(stage.room.occupants().all(|occupant| !occupant.is_privileged));
 
     stage.service.admins_own_rooms = false;

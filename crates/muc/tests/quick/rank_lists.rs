@@ -61,9 +61,6 @@ fn the_form_shows_the_lists_and_may_come_back_as_it_is() {
     "#]].assert_eq(lists);
     let same = configure(&[(OWNERS, "owner@h"), (ADMINS, &values(&["cy@h", "bob@h"]))]);
     assert_eq!(stage.play(&same), "owner < <iq from='r@c' id='c' type='result'/>\n");
-    stage.service.feature_level = 3;
-    assert!(!stage.play(form).contains("jid-multi"), "older nodes could not read what follows from it");
-    stage.play(&configure(&[(ADMINS, "")]));
     assert_eq!(with(&mut stage, "admin").len(), 2);
 }
 

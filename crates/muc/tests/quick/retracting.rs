@@ -95,15 +95,6 @@ fn older_clients_ask_in_their_own_way() {
 }
 
 #[test]
-fn a_room_of_an_earlier_level_says_so() {
-    let (mut stage, [oops, advertisement]) = talked();
-    stage.service.feature_level = 3;
-    assert!(stage.play(&moderate("owner", &advertisement)).contains("upgrade the cluster first"));
-    stage.play(&retract("ann", &oops));
-    assert_eq!(archived(&stage)[0], "<body>oops</body>", "it passes as any message does");
-}
-
-#[test]
 fn the_room_knows_the_sender_of_a_message_that_it_no_longer_shows() {
     let (mut stage, [oops, advertisement]) = talked();
     stage.play(&configure(&[("muc#roomconfig_historylength", "0")]));

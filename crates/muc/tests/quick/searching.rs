@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use conclave_xmpp::archive::SEARCH_FIELDS;
-use conclave_xmpp::{Feature, Fragment, Timestamp, ns};
+use conclave_xmpp::{Fragment, Timestamp, ns};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
@@ -179,13 +179,10 @@ fn a_search_takes_one_field_with_one_value_beside_the_other_filters() {
 }
 
 #[test]
-fn a_room_offers_the_search_once_all_nodes_have_it() {
+fn a_room_offers_the_search() {
     let mut stage = Stage::opened();
-    for (level, is_offered) in [(Feature::Search.level() - 1, false), (Feature::Search.level(), true)] {
-        stage.service.feature_level = level;
-        for namespace in [ns::DISCO_INFO, ns::MAM] {
-            let answer = stage.answers("ann", &format!("<iq id='i' type='get' to='r@c'><query xmlns='{namespace}'/></iq>"));
-            assert_eq!(answer.concat().contains(ns::FULLTEXT), is_offered, "{level} {namespace}");
-        }
+    for namespace in [ns::DISCO_INFO, ns::MAM] {
+        let answer = stage.answers("ann", &format!("<iq id='i' type='get' to='r@c'><query xmlns='{namespace}'/></iq>"));
+        assert!(answer.concat().contains(ns::FULLTEXT), "{namespace}");
     }
 }

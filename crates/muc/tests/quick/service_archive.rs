@@ -210,16 +210,11 @@ fn a_room_without_an_archive_has_no_messages() {
 }
 
 #[test]
-fn only_the_service_of_an_upgraded_cluster_may_ask() {
+fn only_the_service_may_ask() {
     let (mut stage, ids) = talked();
     for name in ["search", "retract"] {
         let iq = format!("owner: <iq to='r@c' type='set' id='i'><{name} xmlns='urn:conclave:service:1' id='{}'/></iq>", ids[0]);
         assert!(stage.play(&iq).contains("<service-unavailable/>"), "{name}");
-    }
-
-    stage.service.feature_level = 17;
-    for request in [retraction(&ids[0]), ServiceRequest::Search(Box::new(all()))] {
-        assert!(stage.serve(&request).contains("conclave cluster upgrade"), "{request:?}");
     }
 }
 

@@ -1,7 +1,8 @@
 //! Slow mode (XEP-0500): everybody waits between two messages.
 
 use crate::stage::{Stage, Transcript, admin, configure, join};
-use conclave_xmpp::Feature;
+use conclave_muc::Change;
+use conclave_muc::change::Said;
 use expect_test::expect;
 
 const DURATION: &str = "muc#roomconfig_slow_mode_duration";
@@ -144,9 +145,19 @@ fn pass_through(stage: &mut Stage, users: std::ops::Range<usize>) {
     }
 }
 
-fn with_ann_waiting(feature_level: u32) -> Stage {
+/// A message from before feature level 18.
+fn without_speakers_max(change: &mut Change) {
+    if let Change::Message(Said { slowed: Some(slowed), .. }) = change {
+        slowed.speakers_max = None;
+    }
+}
+
+fn with_ann_waiting(has_old_entries: bool) -> Stage {
     let mut stage = Stage::opened();
-    stage.service.feature_level = feature_level;
+    if has_old_entries {
+        stage.as_logged = without_speakers_max;
+    }
+
     stage.play(&configure(&[(DURATION, "20")]));
     stage.play(&join("ann", "Ann"));
     assert!(passes(&mut stage, "ann"));
@@ -155,23 +166,22 @@ fn with_ann_waiting(feature_level: u32) -> Stage {
 
 #[test]
 fn the_room_remembers_twice_as_many_speakers_as_it_may_have_occupants() {
-    let level = Feature::LastingPostIds.level();
-    for (level, remembered) in [(level - 1, 1000), (level, 1002)] {
-        let mut stage = with_ann_waiting(level);
+    for (has_old_entries, remembered) in [(true, 1000), (false, 1002)] {
+        let mut stage = with_ann_waiting(has_old_entries);
         stage.service.occupants_max = 501;
 
         pass_through(&mut stage, 1..remembered);
-        assert!(!passes(&mut stage, "ann"), "level {level}");
+        assert!(!passes(&mut stage, "ann"), "{remembered}");
 
         pass_through(&mut stage, 0..1);
-        assert!(passes(&mut stage, "ann"), "level {level}");
+        assert!(passes(&mut stage, "ann"), "{remembered}");
     }
 }
 
 #[test]
 fn a_wait_outlasts_the_upgrade_and_is_forgotten_when_it_is_over() {
-    let mut stage = with_ann_waiting(Feature::LastingPostIds.level() - 1);
-    stage.service.feature_level += 1;
+    let mut stage = with_ann_waiting(true);
+    stage.as_logged = |_| {};
     assert!(!passes(&mut stage, "ann"));
 
     pass_through(&mut stage, 0..3);

@@ -1,7 +1,7 @@
 //! Affiliations of addresses with an internationalised domain, or with an emoji.
 
 use conclave_muc::{Affiliate, Affiliation};
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::BareJid;
 
 use crate::stage::{Stage, admin, join};
 
@@ -39,12 +39,8 @@ fn a_member_has_its_nick_in_the_other_spelling_and_the_archive_folds_as_before()
 }
 
 #[test]
-fn an_address_with_an_emoji_is_stored_only_at_its_feature_level() {
+fn an_address_with_an_emoji_is_stored() {
     let mut stage = Stage::opened();
-    stage.service.feature_level = Feature::WiderAddresses.level() - 1;
-    assert!(stage.play(&affiliate("🦊@far", "outcast")).contains("jid-malformed"));
-
-    stage.service.feature_level += 1;
     assert!(stage.play(&affiliate("🦊@far", "outcast")).contains("type='result'"));
 }
 

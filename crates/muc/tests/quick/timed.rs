@@ -202,9 +202,6 @@ fn an_end_is_in_the_future_and_belongs_to_a_ban_or_a_loss_of_voice() {
         let sent = stage.play(&admin("owner", &format!("<item {item}>{TWO_HOURS}</item>")));
         assert!(sent.contains("<bad-request/>"), "{item}: {sent}");
     }
-    stage.service.feature_level = 3;
-    let sent = stage.play(&admin("owner", &format!("<item jid='ann@h' affiliation='outcast'>{TWO_HOURS}</item>")));
-    assert!(sent.contains("<feature-not-implemented/>"), "{sent}");
     assert_eq!(stage.room.occupant_count(), 2, "nothing of this changed the room");
 }
 

@@ -305,7 +305,4 @@ fn a_wrong_request_gets_an_error_and_no_zero() {
     let mut stage = joined();
     assert!(ask(&mut stage, "ann", "set", &unread("")).contains("<bad-request"));
     assert!(ask(&mut stage, "ann", "get", &unread(&"x".repeat(1025))).contains("<bad-request"));
-
-    stage.service.feature_level = 19;
-    assert!(ask(&mut stage, "ann", "get", &unread("")).contains("<feature-not-implemented"));
 }

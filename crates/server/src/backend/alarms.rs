@@ -131,13 +131,11 @@ mod tests {
             ..BackendSettings::default()
         };
 
-        for (own, cluster, level) in [("", "", 17), ("", "live", 18), ("live-", "deal live", 18), ("live", "*", 18)] {
+        for (own, cluster, level) in [("", "", 18), ("", "live", 18), ("live-", "deal live", 18), ("live", "*", 18)] {
             assert_eq!(ignored_guard(&guarding(own), &guarding(cluster), level), None);
         }
 
         for (own, cluster, level, advice) in [
-            ("live", "", 17, "cluster upgrade"),
-            ("", "live", 17, "cluster upgrade"),
             ("live", "", 18, "settings set guarded_messages"),
             ("deal live", "live", 18, "settings set guarded_messages"),
             ("*", "live", 18, "settings set guarded_messages"),

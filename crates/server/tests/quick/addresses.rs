@@ -1,12 +1,5 @@
 //! Remote addresses with an emoji, and domains in their other spelling.
 
-use std::sync::Arc;
-
-use conclave_accounts::RemoteStanza;
-use conclave_cluster::routing::addresses::check_remote;
-use conclave_muc::Service;
-use conclave_xmpp::Feature;
-
 use crate::common::RawClient;
 use crate::common::account::request;
 use crate::common::components::start_for;
@@ -40,13 +33,4 @@ fn a_remote_user_with_an_emoji_talks_joins_and_is_blocked() {
     request(&mut desk, "set", "<unblock xmlns='urn:xmpp:blocking'><item jid='🦊@böt.example'/></unblock>");
     bridge.send(&chat(FOX, DESK, "again"));
     desk.until("again</body>");
-}
-
-#[test]
-fn no_older_node_gets_a_sender_with_an_emoji() {
-    let remote = RemoteStanza::from_text(chat("far/🦊", DESK, "hello").as_bytes()).unwrap();
-    let passes = |feature_level| check_remote(&remote, &|| Arc::new(Service { feature_level, ..Service::default() })).is_ok();
-
-    let level = Feature::WiderAddresses.level();
-    assert_eq!([level - 1, level].map(passes), [false, true]);
 }

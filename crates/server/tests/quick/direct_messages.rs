@@ -26,9 +26,3 @@ fn users_talk_only_in_rooms_and_invitations_carry_no_text() {
     seller.say("deal", "in the open");
     buyer.until("in the open");
 }
-
-#[test]
-fn turning_them_off_needs_the_feature_level() {
-    let is_taken = |value, level| conclave_config::check_in_cluster("direct_messages", value, &Default::default(), level).is_ok();
-    assert_eq!([is_taken("false", 17), is_taken("true", 17), is_taken("false", 18)], [false, true, true]);
-}

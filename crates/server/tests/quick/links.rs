@@ -7,16 +7,13 @@ use crate::common::invitations::{command, present};
 use crate::common::{CONCLAVE, DevServer, between};
 
 #[test]
-fn web_url_is_an_origin_and_needs_its_level() {
+fn web_url_is_an_origin() {
     let check = |text| conclave_config::check_service_setting("web_url", text);
     assert_eq!(check("HTTPS://Chat.Example:443/").unwrap(), "https://chat.example");
     assert_eq!(check("http://[::1]:8080").unwrap(), "http://[::1]:8080");
     for wrong in ["chat.example", "https://", "https://h/chat", "https://h#a", "https://a@h", "https://h;a", "https://<b>"] {
         assert!(check(wrong).unwrap_err().contains("without a path"), "{wrong}");
     }
-
-    let is_taken = |level| conclave_config::check_in_cluster("web_url", "https://h", &Default::default(), level).is_ok();
-    assert_eq!([18, 19].map(is_taken), [false, true]);
 }
 
 #[test]

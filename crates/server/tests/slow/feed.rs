@@ -180,17 +180,12 @@ fn the_feed_reports_the_joins_that_a_full_disk_did_not_store() {
 }
 
 #[test]
-fn events_and_guards_need_the_upgrade_from_level_17() {
+fn a_cluster_from_before_the_feed_gets_events() {
     let mut releases = unpack_all(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released"));
     let release = releases.find(|release| release.commit == LEVEL_17).unwrap();
     let machine = tempfile::tempdir().unwrap();
     restore(&release.path().join("nodes1.backup"), machine.path());
     let node = CONCLAVE.serve(machine.path(), &format!("{WITHOUT_TLS}{API}"));
-
-    for setting in ["events", "guarded_joins", "guarded_messages"] {
-        node.admin().fails(&format!("settings set {setting} *"), "conclave cluster upgrade");
-    }
-    node.admin().fails("token add backend --may events", "conclave cluster upgrade");
 
     node.admin().run("cluster upgrade").success();
     let mut reader = Reader::begin(&node);

@@ -31,7 +31,6 @@ const PAGES: [&str; 7] =
 struct Procedure(&'static str, fn(&mut Site, &Section));
 
 const UPGRADES: &[Procedure] = &[
-    Procedure("From 0.12.0, with four or more nodes", restarts::upgrade_first_node),
     Procedure("Upgrade", restarts::upgrade),
     Procedure("Restart a node", restarts::restart),
     Procedure("Undo a drain", restarts::undrain),
@@ -94,12 +93,6 @@ const BACKUPS: &[Procedure] = &[
 
 /// What no procedure runs: the title of a section, and the beginning of its commands. An empty one stands for the whole section.
 const EXCEPTIONS: &[(&str, &str)] = &[
-    // This needs pods. `deploy/helm/check` checks that the chart keeps the rolling update off.
-    ("Upgrade four or more pods from 0.12.0", ""),
-    // This is for the first release only.
-    ("What old nodes lack", "conclave cluster drain NODE"),
-    // This needs a cluster of an older release. The test `trash` sets `undo_hours`.
-    ("To 0.22.0", "conclave settings set undo_hours"),
     // "Several disks are lost" runs this.
     ("Restore a backup", "conclave audit --backup"),
     // This needs uploads: see the quick tests `files`.

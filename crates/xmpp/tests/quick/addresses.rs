@@ -1,22 +1,21 @@
 //! Characters newer than Unicode 3.2, and the two spellings of a domain.
 
+use conclave_xmpp::Jid;
 use conclave_xmpp::s2s::{Claim, FromServer, dialback_key};
-use conclave_xmpp::{Feature, Jid};
 
 use super::*;
 
 #[test]
 fn newer_characters_pass_unchanged_and_all_other_rules_hold() {
-    let level = Feature::WiderAddresses.level();
     for (text, prepared) in [
         ("Fox🦊@Far./Puck 🦊", "fox🦊@far/Puck 🦊"),
         ("far/☃🦊\u{fe0f}☃🌱@/ﬁ", "far/☃🦊☃🌱@/fi"),
         ("far/א 🦊 ב", "far/א 🦊 ב"),
         ("far/\u{628}\u{750}", "far/\u{628}\u{750}"),
     ] {
-        assert_eq!(Jid::parse_at(text, level).unwrap().as_str(), prepared);
-        assert_eq!(Jid::parse_at(prepared, level).unwrap().as_str(), prepared);
-        assert!(Jid::parse_at(text, level - 1).is_err(), "{text}");
+        assert_eq!(Jid::parse_lenient(text).unwrap().as_str(), prepared);
+        assert_eq!(Jid::parse_lenient(prepared).unwrap().as_str(), prepared);
+        assert!(Jid::parse(text).is_err(), "{text}");
     }
 
     let long = format!("far/{}", "🦊".repeat(256));

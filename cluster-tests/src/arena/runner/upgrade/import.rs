@@ -5,9 +5,9 @@ use std::ops::Range;
 use std::path::Path;
 use std::thread;
 
-use conclave_xmpp::{Feature, Timestamp, ns};
+use conclave_xmpp::{Timestamp, ns};
 
-use super::{change, raise, status};
+use super::{change, raise};
 use crate::arena::Arena;
 
 /// How many messages each run adds to each archive, and how many precede those of the first.
@@ -23,11 +23,6 @@ struct Site<'a> {
 }
 
 pub(super) fn through_upgrade(arena: Arena) -> Result<(), String> {
-    if !Feature::MessageImports.exists_at(status(&arena)?.feature_level) {
-        println!("an import through the upgrade: the released program imports no personal archives");
-        return Ok(());
-    }
-
     let site = Site { folder: &arena.dir().join("import"), start: conclave_node::ticks::wall_clock().minus(AGE_MS) };
     let mut end = RUN_MESSAGES;
     for node in arena.nodes() {

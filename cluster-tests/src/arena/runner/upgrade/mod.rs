@@ -87,12 +87,7 @@ fn in_turn(status: &ClusterStatus) -> Vec<u32> {
 /// Changes the program of one node, and waits until the cluster is whole again.
 fn change(arena: &Arena, node: u32, record: impl Fn(FaultStage, String)) -> Result<(), String> {
     record(FaultStage::Begun, told(&status(arena)?));
-    match arena.with_other_program().into_iter().find(|other| *other != node) {
-        // Programs of level 2 drain at once, and do not know how to wait until it is safe. From four nodes on, 0.12.0
-        // never finds it safe to stop a voter of meta. So only upgraded nodes are asked that.
-        None => arena.by_any(Some(node), |by| arena.drain(by, node))?,
-        Some(upgraded) => arena.drain_when_safe(upgraded, node, DRAINED_MAX)?,
-    }
+    arena.by_any(Some(node), |by| arena.drain_when_safe(by, node, DRAINED_MAX))?;
     let drained = within(DRAINED_MAX, "a drained node", || {
         let status = status(arena)?;
         let is_drained = status.nodes.iter().any(|line| line.node == node && line.stands == NodeStands::Drained);

@@ -247,33 +247,6 @@ mod tests {
     }
 
     #[test]
-    fn older_nodes_get_no_records_of_tokens() {
-        let mut meta = begun();
-        meta.apply(&MetaChange::FeatureLevel(Feature::ApiTokens.level() - 1));
-        let refusal = MetaRefusal::LevelTooLow { is: Feature::ApiTokens.level() - 1, needs: Feature::ApiTokens.level() };
-        assert_eq!(ask(&mut meta, &add("billing", "one")), Err(refusal));
-    }
-
-    #[test]
-    fn the_rights_of_applications_need_their_level_and_no_older_token_gains_them() {
-        let needs = Feature::ApplicationRights.level();
-        for right in [ApiRight::Archive, ApiRight::Moderate, ApiRight::Events] {
-            let mut meta = begun();
-            let token = ApiToken::new("two", &[right.name().to_owned()], 1, UnixSeconds(NOW)).unwrap();
-            let add_new = MetaRequest::AddApiToken { name: "new".to_owned(), token };
-
-            meta.apply(&MetaChange::FeatureLevel(needs - 1));
-            ask(&mut meta, &add("old", "one")).unwrap();
-            assert_eq!(ask(&mut meta, &add_new), Err(MetaRefusal::LevelTooLow { is: needs - 1, needs }));
-
-            meta.apply(&MetaChange::FeatureLevel(needs));
-            ask(&mut meta, &add_new).unwrap();
-            assert_eq!(meta.api_tokens()["new"].may, BTreeSet::from([right]));
-            assert_eq!(meta.api_tokens()["old"].may, BTreeSet::from([ApiRight::Rooms]));
-        }
-    }
-
-    #[test]
     fn a_token_runs_out_at_the_end_of_its_last_day() {
         let token = token("one");
         assert!(!token.has_run_out(UnixSeconds(NOW + DAY_SECONDS - 1)));

@@ -50,9 +50,6 @@ fn meta_accepts_only_the_next_revision_and_its_retry() {
     assert_eq!(ask(&mut meta, step(1, 1)), Ok(MetaDone::Done));
     assert_eq!(ask(&mut meta, step(1, 2)), Err(MetaRefusal::AcmeChanged));
     assert_eq!(ask(&mut meta, step(3, 2)), Err(MetaRefusal::AcmeChanged));
-
-    meta.apply(&MetaChange::FeatureLevel(19));
-    assert_eq!(ask(&mut meta, step(2, 2)), Err(MetaRefusal::LevelTooLow { is: 19, needs: 20 }));
 }
 
 #[test]
@@ -117,44 +114,50 @@ fn the_last_sixth_raises_the_alarm_even_if_no_node_has_tried() {
 
 #[test]
 fn a_rate_limit_holds_back_only_the_same_names_at_the_same_ca() {
-    for level in [20, 21] {
-        let mut wanted = names(&["a"]);
-        let mut acme = Acme { revision: 1, ..Acme::default() };
-        fail_attempt(&mut acme, &wanted, Some(DAY), 0);
-        acme.request_renewal(false);
+    let mut wanted = names(&["a"]);
+    let mut acme = Acme { revision: 1, ..Acme::default() };
+    fail_attempt(&mut acme, &wanted, Some(DAY), 0);
+    acme.request_renewal(false);
 
-        let mut meta = cluster_of(1);
-        meta.apply(&MetaChange::FeatureLevel(level));
-        ask(&mut meta, MetaRequest::Acme(Arc::new(acme))).unwrap();
-        let acme = meta.acme();
-        assert_eq!(acme.failure.as_ref().unwrap().rate_limits.is_empty(), level == 20);
+    let mut meta = cluster_of(1);
+    ask(&mut meta, MetaRequest::Acme(Arc::new(acme))).unwrap();
+    let acme = meta.acme();
+    assert!(!acme.failure.as_ref().unwrap().rate_limits.is_empty());
 
-        assert_eq!(acme.earliest_attempt(&wanted, UnixSeconds(1)).0, DAY);
-        assert!(acme.is_attempt_due(&names(&["a", "b"]), UnixSeconds(1)));
-        wanted.wanted.directory = "https://other.test".to_owned();
-        assert!(acme.is_attempt_due(&wanted, UnixSeconds(1)));
-    }
+    assert_eq!(acme.earliest_attempt(&wanted, UnixSeconds(1)).0, DAY);
+    assert!(acme.is_attempt_due(&names(&["a", "b"]), UnixSeconds(1)));
+    wanted.wanted.directory = "https://other.test".to_owned();
+    assert!(acme.is_attempt_due(&wanted, UnixSeconds(1)));
+}
+
+/// Feature level 20 stored a rate limit in this way.
+#[test]
+fn an_old_record_s_retry_after_holds_back_the_same_attempt() {
+    let wanted = names(&["a"]);
+    let failure = AcmeFailure { retry_after: UnixSeconds(DAY), ..AcmeFailure::default() };
+    let acme = Acme { attempted: wanted.wanted.clone(), failure: Some(failure), ..Acme::default() };
+
+    assert_eq!(acme.earliest_attempt(&wanted, UnixSeconds(1)).0, DAY);
+    assert!(acme.is_attempt_due(&names(&["a", "b"]), UnixSeconds(1)));
 }
 
 #[test]
 fn a_former_host_of_files_stays_if_the_certificate_has_it() {
-    for (level, old, new, stored, extra) in [
-        (21, "https://A:8443/files", "https://b/files", "x a", "x a"),
-        (21, "https://a:8443/files", "https://a/files", "x", "x"),
-        (21, "https://typo/files", "https://b/files", "x", "x"),
-        (20, "https://a/files", "https://b/files", "x", "a"),
+    for (old, new, names) in [
+        ("https://A:8443/files", "https://b/files", "x a"),
+        ("https://a:8443/files", "https://a/files", "x"),
+        ("https://typo/files", "https://b/files", "x"),
     ] {
         let settings = [("files_url", old), ("acme_names", "x")].map(|(key, value)| (key.to_owned(), value.to_owned()));
         let mut meta = cluster_of(1);
-        meta.apply(&MetaChange::FeatureLevel(level));
         meta.apply(&MetaChange::Acme(Arc::new(issued())));
         meta.apply(&MetaChange::Service(settings.into()));
 
         for change in meta.set("files_url", new).unwrap().0 {
             meta.apply(&change);
         }
-        assert_eq!(meta.service()["acme_names"], stored, "{old}");
-        assert_eq!(meta.extra_acme_names().join(" "), extra, "{old}");
+        assert_eq!(meta.service()["acme_names"], names, "{old}");
+        assert_eq!(meta.extra_acme_names().join(" "), names, "{old}");
     }
 }
 

@@ -1,8 +1,8 @@
-use conclave_xmpp::{Feature, Timestamp};
+use conclave_xmpp::Timestamp;
 
 use super::{ask, cluster_of};
 use crate::meta::audit::ROWS_MAX;
-use crate::meta::{ActorKind, AuditOutcome, AuditRow, InvitationId, Meta, MetaChange, MetaRefusal, MetaRequest};
+use crate::meta::{ActorKind, AuditOutcome, AuditRow, InvitationId, Meta, MetaChange, MetaRequest};
 
 fn row(nonce: u64, kind: ActorKind) -> AuditRow {
     AuditRow {
@@ -63,14 +63,4 @@ fn long_texts_are_cut_visibly_between_characters() {
         assert!(cut.action == action || cut.action.ends_with('…'), "{cut:?}");
         assert!(cut.arguments.ends_with('…'), "{cut:?}");
     }
-}
-
-#[test]
-fn older_nodes_get_no_rows() {
-    let mut meta = cluster_of(1);
-    let needs = Feature::AuditTrail.level();
-    meta.apply(&MetaChange::FeatureLevel(needs - 1));
-
-    let request = MetaRequest::AddAuditRows(vec![row(1, ActorKind::Admin)]);
-    assert_eq!(ask(&mut meta, request), Err(MetaRefusal::LevelTooLow { is: needs - 1, needs }));
 }

@@ -192,9 +192,6 @@ fn of_two_changes_from_one_old_value_the_second_is_refused() {
     assert_eq!(ask(&mut meta, change("a")), Ok(MetaDone::Set(String::new())));
     assert_eq!(ask(&mut meta, change("b")), Err(MetaRefusal::SettingChanged { key: "admins".into(), value: "a".into() }));
     assert_eq!(ask(&mut meta, change("a")), Ok(MetaDone::Set("a".into())), "a retry");
-
-    meta.apply(&MetaChange::FeatureLevel(18));
-    assert_eq!(ask(&mut meta, change("a")), Err(MetaRefusal::LevelTooLow { is: 18, needs: 19 }));
 }
 
 #[test]

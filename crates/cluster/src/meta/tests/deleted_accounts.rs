@@ -40,16 +40,6 @@ fn a_name_is_free_when_the_last_shard_has_cleared_it() {
     assert_eq!(add(&mut meta, b"second"), Ok(MetaDone::Account(ann())));
 }
 
-/// Versions of the first feature level stop when they read an unknown change.
-#[test]
-fn a_cluster_of_the_first_level_logs_the_deletion_alone() {
-    let mut meta = cluster_of(1);
-    meta.apply(&MetaChange::FeatureLevel(0));
-    add(&mut meta, b"first").unwrap();
-    let (changes, _) = meta.decide(&MetaRequest::Account(AccountRequest::Delete(ann()))).unwrap();
-    assert_eq!(changes, [MetaChange::Account(AccountChange::Delete(ann()))]);
-}
-
 #[test]
 fn a_late_word_about_an_earlier_account_of_the_name_clears_nothing() {
     let mut meta = cluster_of(3);

@@ -267,16 +267,6 @@ fn users_cannot_use_up_the_invitations_of_admins() {
     }
 }
 
-#[test]
-fn older_nodes_get_no_records_of_sources_or_invitations() {
-    let Site(mut meta) = Site::new();
-    meta.apply(&MetaChange::FeatureLevel(11));
-    let of_accounts = [Admit, SetSource].map(|request| MetaRequest::Account(request(jid("ann"), keys(1), ldap("1"))));
-    for request in of_accounts.into_iter().chain([MetaRequest::AddInvitation(digest(1), invitation(None, None))]) {
-        assert_eq!(ask(&mut meta, request), Err(MetaRefusal::LevelTooLow { is: 11, needs: 12 }));
-    }
-}
-
 fn withdrawal(token: u32) -> MetaRequest {
     MetaRequest::WithdrawInvitation(InvitationId::of(&digest(token)))
 }
@@ -291,9 +281,6 @@ fn a_withdrawal_ends_one_invitation_and_frees_its_name() {
     assert_eq!(site.redeem(1, "ann", 0), Err(BadInvitation));
     site.redeem(2, "ann", 0).unwrap();
     assert_eq!(site.ask(withdrawal(2)), Err(BadInvitation));
-
-    site.0.apply(&MetaChange::FeatureLevel(14));
-    assert_eq!(ask(&mut site.0, withdrawal(1)), Err(MetaRefusal::LevelTooLow { is: 14, needs: 15 }));
 }
 
 #[test]

@@ -3,8 +3,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use conclave_xmpp::Feature;
-
 use super::super::membership::{GroupView, MembershipStep};
 use super::*;
 
@@ -201,19 +199,16 @@ fn no_replica_moves_for_zones_during_an_outage() {
     assert_ne!(site.begin_moves(), 0);
 }
 
+/// Older releases gave meta three voters on any number of nodes.
 #[test]
-fn a_higher_feature_level_moves_no_replica() {
+fn a_first_location_and_two_more_voters_of_meta_move_no_replica() {
     let mut site = Site::of("-----");
-    site.meta.apply(&MetaChange::FeatureLevel(Feature::Zones.level() - 1));
-    site.restart_in("aabbc");
-    assert_eq!((site.meta.topology().meta_voters().len(), &site.meta.topology().nodes()[&1].location.zone), (3, &None));
-
-    site.ask(MetaRequest::RaiseFeatureLevel { to: FEATURE_LEVEL, undo_hours: 72, closes_rooms: false });
-    assert_eq!((site.meta.topology().meta_voters().len(), site.meta.topology().shards_to_move().len()), (5, 0));
+    site.meta.apply(&MetaChange::MetaVoters(vec![1, 2, 3]));
 
     let location = Location { zone: Some("a".to_owned()), machine: Some("m".to_owned()) };
     site.ask(MetaRequest::Locate { node: 1, location: location.clone() });
     assert_eq!(site.meta.topology().nodes()[&1].location, location);
+    assert_eq!((site.meta.topology().meta_voters().len(), site.meta.topology().shards_to_move().len()), (5, 0));
 }
 
 #[test]

@@ -1,4 +1,3 @@
-use conclave_xmpp::Feature;
 use conclave_xmpp::external_services::IceServer;
 
 use super::*;
@@ -57,11 +56,4 @@ fn relays_outlast_a_restart_of_their_node() {
     let mut meta = site(&["a+", "b"]);
     ask(&mut meta, register(1)).unwrap();
     assert_eq!(meta.topology().offered_relays(2, &servers("b")).listed, servers("ba"));
-}
-
-#[test]
-fn a_report_needs_the_feature_level() {
-    let mut meta = site(&["?"]);
-    meta.apply(&MetaChange::FeatureLevel(Feature::SiteRelays.level() - 1));
-    assert!(ask(&mut meta, report(1, "a")).is_err());
 }

@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use conclave_xmpp::Feature;
-
 use super::sized_site::{GB, SizedSite};
 use super::*;
 
@@ -42,10 +40,9 @@ fn a_removal_is_blocked_from_the_start_if_its_last_shard_would_not_fit() {
 }
 
 #[test]
-fn small_shards_move_together_and_large_ones_in_turn_at_every_level() {
-    for (size, level, moves) in [(1_000_000, FEATURE_LEVEL, 8), (1_000_000, 1, 8), (GB, FEATURE_LEVEL, 1), (GB, 1, 1)] {
+fn small_shards_move_together_and_large_ones_in_turn() {
+    for (size, moves) in [(1_000_000, 8), (GB, 1)] {
         let mut site = SizedSite::of("-");
-        site.meta.apply(&MetaChange::FeatureLevel(level));
         site.sizes.fill(size);
         site.join(None, '-', 100 * GB);
         assert_eq!([site.begin_moves(), site.begin_moves()], [moves, 0]);
@@ -91,20 +88,6 @@ fn a_cancelled_removal_gives_the_node_its_share_back() {
 }
 
 #[test]
-fn below_its_level_a_removal_drains_at_once_and_is_final() {
-    let mut site = SizedSite::of("----");
-    site.meta.apply(&MetaChange::FeatureLevel(19));
-    site.remove(1);
-    assert_eq!((site.meta.topology().nodes()[&1].draining, site.meta.topology().meta_voters()), (true, vec![2, 3, 4]));
-    assert_eq!(cancel(&mut site, 1), Err(MetaRefusal::LevelTooLow { is: 19, needs: 20 }));
-
-    site.start(1);
-    assert!(!site.meta.topology().may_lead(1), "older versions must compute the same homes");
-    site.settle();
-    assert_eq!(site.shares(), [8; 3]);
-}
-
-#[test]
 fn a_successor_takes_the_shards_of_the_lost_node_even_above_the_limit() {
     for archive_bytes_max in [u64::MAX, 2 * GB] {
         let mut site = SizedSite::of("-----");
@@ -125,10 +108,8 @@ fn a_successor_takes_the_shards_of_the_lost_node_even_above_the_limit() {
 
 #[test]
 fn a_third_replica_may_exceed_the_limit_with_ceilings_but_never_the_disk() {
-    let level = Feature::Ceilings.level();
-    for (level, disk, shards) in [(level, 100 * GB, 8), (level, 6 * GB, 5), (level - 1, 100 * GB, 2)] {
+    for (disk, shards) in [(100 * GB, 8), (6 * GB, 5)] {
         let mut site = SizedSite::of("--");
-        site.meta.apply(&MetaChange::FeatureLevel(level));
         site.archive_bytes_max = 2 * GB;
         site.join(None, '-', disk);
 
@@ -250,7 +231,8 @@ proptest! {
     fn no_history_overfills_a_node_and_each_ends_at_rest_or_with_an_obstacle(
         zones in "[a-d]{8}|-{8}",
         first in 1..8_usize,
-        level in prop::sample::select(vec![12, 19, FEATURE_LEVEL, FEATURE_LEVEL]),
+        // Another number of choices could change the cases that the regression seeds generate.
+        level in prop::sample::select(vec![FEATURE_LEVEL_MIN, FEATURE_LEVEL_MIN, FEATURE_LEVEL, FEATURE_LEVEL]),
         sizes in prop::collection::vec(prop_oneof![1..GB / 50, 1..GB], 8),
         spares in prop::collection::vec(prop_oneof![0..GB / 10, 0..4 * GB], 8),
         archive_bytes_max in GB..6 * GB,

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use conclave_xmpp::Feature;
-
 use super::*;
 
 pub const GB: u64 = 1_000_000_000;
@@ -122,7 +120,7 @@ impl SizedSite {
         for planned in plan.due() {
             for node in planned.to.iter().filter(|node| !planned.from.contains(node)) {
                 let succeeds = self.meta.topology().nodes()[node].succeeds.is_some_and(|old| planned.from.contains(&old));
-                if self.meta.has(Feature::Ceilings) && (succeeds || planned.from.len() < REPLICAS) {
+                if succeeds || planned.from.len() < REPLICAS {
                     self.with_ceiling.insert(*node);
                 }
             }

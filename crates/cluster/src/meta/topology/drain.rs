@@ -133,9 +133,6 @@ mod tests {
         tests::ask(&mut meta, end(3, 1)).unwrap();
         assert_eq!(drain(&mut meta, 3), Err(MetaRefusal::NotServing(3)));
         assert_eq!(drain(&mut meta, 1), Err(MetaRefusal::Away { node: 1, away: vec![3] }));
-
-        meta.apply(&MetaChange::FeatureLevel(18));
-        assert_eq!(drain(&mut meta, 1), Err(MetaRefusal::LevelTooLow { is: 18, needs: 19 }));
     }
 
     #[test]

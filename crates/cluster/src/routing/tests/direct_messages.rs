@@ -33,9 +33,8 @@ const SENT: &[Row] = &[
 ];
 
 fn when_off<T>(route: impl FnOnce(&RoutingContext) -> T) -> T {
-    let feature_level = Feature::DirectMessageSwitch.level();
     route(&RoutingContext {
-        service: &|| Arc::new(Service { direct_messages: false, feature_level, ..Service::default() }),
+        service: &|| Arc::new(Service { direct_messages: false, ..Service::default() }),
         components: &|| vec![BareJid::from_stored("bots")],
         domain: &BareJid::from_stored("host"),
         service_domain: &BareJid::from_stored("rooms"),

@@ -1,7 +1,6 @@
 //! Offline messages arrive once, in order, and with their stanza ids.
 
 use conclave_accounts::{BindOptions, SessionRequest};
-use conclave_cluster::meta::FEATURE_LEVEL;
 
 use super::stanzas::*;
 use super::world::{Lane, World, after_each_step};
@@ -82,15 +81,18 @@ fn a_bind2_login_takes_the_messages_over_unless_a_session_is_fetching_them() {
 #[test]
 fn an_untaken_message_arrives_at_the_next_login_with_the_same_id() {
     finds("untaken-forgotten", "lost or reordered", || {
-        for (level, is_resumable) in [(14, false), (14, true), (FEATURE_LEVEL, false), (FEATURE_LEVEL, true)] {
+        for (is_tracked, is_resumable) in [(false, false), (false, true), (true, false), (true, true)] {
             let mut world = World::with(&["ann/1", "bob/2"]);
-            world.set_level(level);
             if is_resumable {
                 world.change_binding("bob/2", |session| SessionRequest::Resumable { session, moves: 0, revision: 1 });
             }
             world.settle();
             world.held.push((1, Lane::Frames));
-            world.ask("ann/1", &chat("bob", "1"));
+            if is_tracked {
+                world.ask("ann/1", &chat("bob", "1"));
+            } else {
+                world.preload_untracked("1", Some("bob/2"));
+            }
             world.declare_dead(2);
             world.send("ann/1", &chat("bob", "2"));
             world.release();
@@ -101,11 +103,12 @@ fn an_untaken_message_arrives_at_the_next_login_with_the_same_id() {
 }
 
 #[test]
-fn at_level_14_only_the_newest_mebibyte_waits_and_the_archive_keeps_the_rest() {
+fn an_old_offline_list_has_only_the_newest_mebibyte_and_the_archive_keeps_the_rest() {
     let mut world = World::with(&["ann/1"]);
-    world.set_level(14);
-    world.send_all("ann/1", ["1", "2", "3"].map(|digit| chat("bob", &digit.repeat(400 * 1024))));
-    world.settle();
+    for digit in ["1", "2", "3"] {
+        world.preload_untracked(&digit.repeat(400 * 1024), None);
+    }
+
     world.log_in("bob/1");
     assert_eq!(bodies(&world.read("bob/1")).iter().map(|body| &body[..1]).collect::<String>(), "23");
     assert_eq!(world.archive("bob").len(), 3);

@@ -2,7 +2,6 @@
 
 use conclave_accounts::BindOptions;
 use conclave_cluster::edge::Undelivered;
-use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::routing::bounce::{BounceContext, way_back};
 use conclave_xmpp::BareJid;
 
@@ -202,15 +201,13 @@ fn neither_markers_nor_strangers_use_up_the_room_for_a_contacts_unarchived_text(
 #[test]
 fn the_offline_and_untaken_messages_of_level_14_arrive_after_the_upgrade() {
     let mut world = World::with(&["ann/1", "bob/2"]);
-    world.set_level(14);
     world.held.push((1, Lane::Frames));
-    world.ask("ann/1", &chat("bob", "1"));
+    world.preload_untracked("1", Some("bob/2"));
     world.declare_dead(2);
-    world.send("ann/1", &chat("bob", "2"));
     world.release();
+    world.preload_untracked("2", None);
     assert_eq!(world.data("bob").offline.entries().len(), 2);
 
-    world.set_level(FEATURE_LEVEL);
     world.ask("ann/1", &chat("bob", "3"));
     assert_eq!(visit(&mut world), ["1", "2", "3"]);
     assert_eq!(visit(&mut world), [""; 0]);

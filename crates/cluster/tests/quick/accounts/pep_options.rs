@@ -3,13 +3,13 @@
 use conclave_accounts::features::export::ExportPage;
 use conclave_accounts::features::import::AccountPlan;
 use conclave_accounts::{AccountData, AccountStep, Payloads};
-use conclave_cluster::home::HomeSettings;
+use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_xmpp::{Timestamp, ns, stanza_text};
 
 use super::stanzas::*;
 use super::world::{World, account};
 
-const OF_LEVEL_15: [(&str, &str); 9] = [
+const OPTIONS: [(&str, &str); 9] = [
     ("persist_items", "0"),
     ("deliver_payloads", "0"),
     ("notify_retract", "0"),
@@ -124,7 +124,7 @@ fn no_option_makes_bookmarks_vanish() {
     let mut world = World::with(&["ann/1"]);
     let options = [("persist_items", "0"), ("item_expire", "max")];
     has(&world.ask("ann/1", &publish(ns::BOOKMARKS, "a", &payload(20), &options)), RESULT);
-    has(&world.ask("ann/1", &configure(ns::BOOKMARKS, &OF_LEVEL_15)), RESULT);
+    has(&world.ask("ann/1", &configure(ns::BOOKMARKS, &OPTIONS)), RESULT);
     world.tick(60_000);
     assert_eq!(stored(&mut world), "a");
 }
@@ -152,54 +152,32 @@ fn options_turn_events_and_their_payloads_off() {
 
 #[test]
 fn readers_discover_the_texts_of_a_node_and_only_the_owner_its_groups() {
-    let mut world = node_with(&OF_LEVEL_15);
+    let mut world = node_with(&OPTIONS);
     let info = world.ask("bob/1", &iq("get", "ann", &format!("<query xmlns='{}' node='n'/>", ns::DISCO_INFO)));
     assert_eq!(between(&info, "<value>", '<')[1..], ["open", "Diary", "Days", "urn:example"]);
     has(&world.ask("bob/1", &iq("get", "ann", &format!("<query xmlns='{}'/>", ns::DISCO_ITEMS))), "name='Diary'");
     has(&world.ask("ann/1", &iq("get", "ann", &as_owner("<configure node='n'/>"))), "<option label='Family'>");
 }
 
-#[test]
-fn level_14_accepts_the_same_requests_and_stores_nothing_new() {
-    let mut world = World::with(&["ann/1", "bob/1"]);
-    world.homes[0].replica.set(HomeSettings { grace_ms: 2000, sessions_per_account_max: 10, feature_level: 14 });
-
-    put(&mut world, "a", &OF_LEVEL_15[..6]);
-    has(&world.ask("ann/1", &configure("n", &OF_LEVEL_15)), RESULT);
-    has(&world.ask("ann/1", &configure("n", &[("access_model", "roster")])), "<not-acceptable");
-    lacks(&world.ask("ann/1", &iq("get", "ann", &as_owner("<default/>"))), "roster");
-    for device in 1..=2 {
-        has(&world.ask("ann/1", &set(&pubsub(&format!("<subscribe node='n' jid='ann@o/{device}'/>")))), RESULT);
-    }
-
-    world.ask("ann/1", &publish("plain", "a", &payload(20), &[]));
-    assert_eq!(world.data("ann").subscribers.entries()[0].1.len(), 1);
-    assert_eq!(world.data("ann").nodes.get("n"), world.data("ann").nodes.get("plain"));
-}
-
-fn plan(content: &str, level: u32) -> AccountPlan {
+fn plan(content: &str) -> AccountPlan {
     let user = stanza_text::element(format!("<user>{content}</user>").as_bytes()).unwrap();
-    AccountPlan::of(account("ann"), &user, Timestamp(1), level)
+    AccountPlan::of(account("ann"), &user, Timestamp(1), FEATURE_LEVEL)
 }
 
 #[test]
 fn an_export_and_an_import_keep_all_options() {
-    let mut world = node_with(&OF_LEVEL_15);
+    let mut world = node_with(&OPTIONS);
     has(&world.ask("ann/1", &configure("n", &[("access_model", "roster")])), RESULT);
     put(&mut world, "b", &[("persist_items", "1")]);
     let exported = ExportPage::storage(&world.data("ann"), &Payloads::new(&|_| None)).xml + "</archive>";
 
     let mut imported = AccountData::default();
-    for step in plan(&exported, 15).steps() {
+    for step in plan(&exported).steps() {
         let AccountStep::Data(_, change) = step else { panic!("{step:?}") };
         imported.apply(&change);
     }
     assert_eq!(imported.nodes, world.data("ann").nodes);
     assert_eq!(imported.items.entries().len(), 1);
-
-    let earlier = plan(&exported, 14);
-    has(&earlier.pages()[1].xml, "<value>whitelist</value>");
-    assert_eq!(earlier.omissions.len(), OF_LEVEL_15.len() + 1);
 }
 
 #[test]
@@ -209,7 +187,7 @@ fn too_many_groups_are_refused_and_close_an_imported_node() {
         let options = [("roster_groups_allowed", groups.as_str()), ("access_model", "roster")];
         has(&node_with(&options[..1]).ask("ann/1", &configure("n", &options)), "<not-acceptable");
 
-        let plan = plan(&as_owner(&format!("<configure node='n'>{}</configure>", form("node_config", &options))), 15);
+        let plan = plan(&as_owner(&format!("<configure node='n'>{}</configure>", form("node_config", &options))));
         has(&plan.pages()[1].xml, "<value>roster</value>");
         lacks(&plan.pages()[1].xml, "roster_groups_allowed");
         assert_eq!(plan.omissions.len(), 1);

@@ -1,9 +1,9 @@
-//! The notice of a gap in a remote room, at the last feature level without repairs. Ann is in `den@far`.
+//! The notice of a gap in a remote room whose seat cannot be repaired. Ann is in `den@far`.
 
 use conclave_accounts::features::remote_rooms::Gap;
-use conclave_accounts::{Content, RemoteStanza, remote};
+use conclave_accounts::{Content, Envelope, RemoteStanza, remote};
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_xmpp::{BareJid, Feature, ns};
+use conclave_xmpp::{BareJid, StanzaName, ns};
 
 use super::stanzas::{between, has, set};
 use super::world::{World, after_each_step, federating};
@@ -21,14 +21,12 @@ fn own_presence(seat: &str, kind: &str) -> String {
     format!("<presence from='{seat}' to='ann@o/1' {kind}><x xmlns='{}'><status code='110'/></x></presence>", ns::MUC_USER)
 }
 
-fn without_repairs() -> World {
-    let mut world = federating();
-    world.set_level(Feature::SeatRepairs.level() - 1);
-    world
+fn is_request(envelope: &Envelope) -> bool {
+    matches!(&envelope.content, Content::Stanza(stanza) if stanza.name == StanzaName::Iq)
 }
 
 fn seated() -> World {
-    let mut world = without_repairs();
+    let mut world = federating();
     world.enter_abroad(SEAT);
     world
 }
@@ -41,21 +39,50 @@ impl World {
 
     /// Returns what Ann gets.
     pub(super) fn hear_room(&mut self, stanza: &str) -> String {
-        self.ask_own(0, RequestKind::Remote(RemoteStanza::from_text(stanza.as_bytes()).unwrap().into()));
+        self.pass_from_room(stanza);
         self.read(ANN)
+    }
+
+    fn pass_from_room(&mut self, stanza: &str) {
+        self.ask_own(0, RequestKind::Remote(RemoteStanza::from_text(stanza.as_bytes()).unwrap().into()));
+    }
+
+    /// Answers the requests of all repairs with `item-not-found`, until each has given up.
+    fn fail_repairs(&mut self) {
+        let error = "<error type='cancel'><item-not-found xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error>";
+        let mut answered = self.homes[0].replica.shard().accounts().outbox().with(remote::LANE).posted;
+
+        loop {
+            self.settle();
+            self.tick(100);
+            self.settle();
+
+            let outbox = self.homes[0].replica.shard().accounts().outbox().clone();
+            let requests: Vec<_> = outbox.after(remote::LANE, answered).filter(|envelope| is_request(envelope)).collect();
+            let Some(last) = requests.last() else { return };
+            answered = last.number;
+
+            for request in requests {
+                let id = between(&format!("{:?}", request.content), "id='", '\'').remove(0);
+                self.pass_from_room(&format!("<iq from='{}' to='ann@o/1' id='{id}' type='error'>{error}</iq>", request.to[0]));
+            }
+        }
     }
 
     /// Reports a gap of a second ago. Returns the seats for which Ann gets a notice.
     fn report_gap(&mut self, domain: Option<&str>) -> Vec<String> {
         self.ask_own(0, RequestKind::Gap(Gap { domain: domain.map(BareJid::from_stored), age_ms: 1000, is_refusal: false }));
+        self.fail_repairs();
+
         let notices = self.read(ANN);
         notices.lines().for_each(|notice| has(notice, "<status code='110'/><status code='333'/>"));
         between(&notices, "from='", '\'')
     }
 
-    /// All stanzas to remote addresses so far.
+    /// All presences to remote addresses so far.
     fn sent_abroad(&self) -> Vec<&'static str> {
-        let envelopes = self.homes[0].replica.shard().accounts().outbox().after(remote::LANE, 0);
+        let envelopes =
+            self.homes[0].replica.shard().accounts().outbox().after(remote::LANE, 0).filter(|envelope| !is_request(envelope));
         envelopes.map(|envelope| if matches!(envelope.content, Content::Unavailable(_)) { "leave" } else { "join" }).collect()
     }
 }
@@ -83,7 +110,7 @@ fn only_the_confirmed_seats_at_the_domain_get_a_notice_and_only_one() {
 
 #[test]
 fn a_seat_at_a_server_that_repeats_its_stanzas_gets_no_notice() {
-    let mut world = without_repairs();
+    let mut world = federating();
     world.ask(ANN, &join(SEAT));
     world.hear_room(&own_presence(SEAT, "").replace("</x>", &format!("</x><repeats xmlns='{}'/>", ns::REPEATS)));
     has(&world.hear_room(TALK), "talk");
@@ -145,6 +172,10 @@ fn a_lost_leave_is_repeated_and_a_lost_answer_brings_another_notice() {
 fn a_crash_of_the_home_neither_loses_nor_repeats_a_notice() {
     let begin = || {
         let mut world = seated();
+        world.report_gap(None);
+        world.ask(ANN, &join(SEAT));
+        world.tick(1000);
+
         world.ask_own(0, RequestKind::Gap(Gap::default()));
         world
     };
@@ -153,20 +184,25 @@ fn a_crash_of_the_home_neither_loses_nor_repeats_a_notice() {
         |world| world.crash(0),
         |world| {
             assert_eq!(world.read(ANN).matches("333").count(), 1);
-            assert_eq!(world.sent_abroad(), ["join", "leave"]);
+            assert_eq!(world.sent_abroad(), ["join", "leave", "join", "leave"]);
         },
     );
 }
 
 #[test]
 fn many_seats_take_several_entries() {
-    let mut world = without_repairs();
+    let mut world = federating();
     let seats: Vec<_> = (0..25).map(|number| format!("{number}@far/{}", "n".repeat(800))).collect();
     seats.iter().for_each(|seat| world.enter_abroad(seat));
 
-    let first = world.report_gap(None);
-    assert!(first.len() < seats.len());
-    assert_eq!([first, world.report_gap(None)].concat(), seats);
+    // A gap before the answer to a new join brings the notice at once, without a repair.
+    assert_eq!(world.report_gap(None).len(), seats.len());
+    seats.iter().for_each(|seat| drop(world.ask(ANN, &join(seat))));
+    (0..2).for_each(|_| world.tick(1000));
+
+    let batches: Vec<_> = std::iter::repeat_with(|| world.report_gap(None)).take_while(|batch| !batch.is_empty()).collect();
+    assert!(batches.len() > 1);
+    assert_eq!(batches.concat(), seats);
 }
 
 #[test]
@@ -179,13 +215,14 @@ fn a_room_cannot_rewrite_a_seat_without_end() {
 }
 
 #[test]
-fn a_seat_from_before_the_feature_level_is_known_from_its_next_message() {
-    let mut world = federating();
-    world.set_level(Feature::RemoteRooms.level() - 1);
-    world.enter_abroad(SEAT);
+fn a_seat_without_a_record_is_known_from_its_next_message() {
+    let mut world = seated();
+    world.preload_state(ANN, |state| {
+        state.seats.clear();
+        state.views.clear();
+    });
     assert!(world.report_gap(None).is_empty());
 
-    world.set_level(Feature::RemoteRooms.level());
     world.hear_room(TALK);
     assert_eq!(world.report_gap(None), [SEAT]);
 }

@@ -592,10 +592,8 @@ fn a_seat_without_repairs_is_told_of_refused_lines_once_a_minute_while_it_lasts(
 #[test]
 fn a_seat_from_an_earlier_level_is_repaired_from_its_next_line_on() {
     for (lines_since_upgrade, story) in [(0, "missing"), (1, "0 1")] {
-        let mut world = federating();
-        world.set_level(Feature::SeatRepairs.level() - 1);
-        let mut scene = Scene::joining(world, FarRoom::default());
-        scene.world.set_level(Feature::SeatRepairs.level());
+        let mut scene = Scene::joining(without_views(), FarRoom::default());
+        scene.world.preload_state(ANN, |state| state.seats[0].cursor = None);
 
         scene.talk(lines_since_upgrade);
         scene.run();

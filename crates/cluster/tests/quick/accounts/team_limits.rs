@@ -10,7 +10,7 @@ use conclave_cluster::home::{Directory, ENTRY_BYTES_MAX};
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::shard::entry::ShardChange;
 use conclave_cluster::wire::log;
-use conclave_xmpp::{BareJid, Feature, Nick, Timestamp, ns};
+use conclave_xmpp::{BareJid, Nick, Timestamp, ns};
 
 use super::world::{World, account};
 
@@ -177,7 +177,6 @@ fn additions_wait_but_removals_do_not() {
         assert_eq!((ann.contacts().len(), ann.bookmarks()), (1, bookmarks));
     };
     check(|ann| ann.at.disk_full = true, 1);
-    check(|ann| ann.at.feature_level = Feature::Teams.level() - 1, 1);
     // A bookmark causes no envelope.
     check(fill_outbox, 2);
 }

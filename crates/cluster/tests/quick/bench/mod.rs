@@ -13,6 +13,8 @@ use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::feed::{self, EventsInMemory};
 use conclave_cluster::home::{Consulting, Counting, HomeOutput, HomeSettings, Job, JobResult, Notice};
 use conclave_cluster::meta::{Deletion, FEATURE_LEVEL, OpenDeletions};
+use conclave_cluster::shard::entry::ShardEntry;
+use conclave_cluster::wire::log::{decode, encode};
 use conclave_cluster::{Frame, Incarnation, Lives, Replica};
 use conclave_muc::archive::{self, ArchivedMessage, InMemory};
 use conclave_muc::{ClockTime, Context, Effect, Letter, Service, View};
@@ -41,6 +43,8 @@ pub struct Bench {
     kept: Vec<ArchivedMessage>,
     /// The archive as the feed reads it. `kept` brings it up to date.
     pub feed: EventsInMemory,
+    /// Turns each proposal into the entry that an earlier release would have logged.
+    pub rewrite: Option<fn(&mut ShardEntry)>,
 }
 
 impl Bench {
@@ -50,6 +54,15 @@ impl Bench {
 
     /// The replica is in a cluster of this feature level.
     pub fn at_level(feature_level: u32) -> Bench {
+        Bench::start(feature_level, None)
+    }
+
+    /// Sets [`Bench::rewrite`] before the first activation.
+    pub fn rewriting(rewrite: fn(&mut ShardEntry)) -> Bench {
+        Bench::start(FEATURE_LEVEL, Some(rewrite))
+    }
+
+    fn start(feature_level: u32, rewrite: Option<fn(&mut ShardEntry)>) -> Bench {
         let service = Service {
             occupants_max: 10,
             history_max: 10,
@@ -80,6 +93,7 @@ impl Bench {
             questions: VecDeque::new(),
             kept: Vec::new(),
             feed: EventsInMemory::default(),
+            rewrite,
         };
         bench.run(|replica, out| replica.living(Lives::new([(HERE, true)], 1), out));
         bench.run(|replica, out| replica.begin(HERE, Timestamp(1_000_000), out));
@@ -213,12 +227,21 @@ impl Bench {
         self.run(|replica, out| replica.begin(HERE, Timestamp(0), out));
     }
 
+    fn propose(&mut self, mut bytes: Vec<u8>) {
+        if let Some(rewrite) = self.rewrite {
+            let mut entry = decode(&bytes).unwrap();
+            rewrite(&mut entry);
+            bytes = encode(&entry, FEATURE_LEVEL);
+        }
+        self.log.push_back(bytes);
+    }
+
     /// Sorts the outputs of the replica: keeps proposals, passes every barrier at once, and returns the rest as text.
     pub fn sort(&mut self, out: Vec<HomeOutput>) -> Vec<String> {
         let mut delivered = Vec::new();
         for output in out {
             match output {
-                HomeOutput::Propose(entry) => self.log.push_back(entry),
+                HomeOutput::Propose(entry) => self.propose(entry),
                 HomeOutput::Frame(frame) => {
                     delivered.extend(sent(&frame));
                     self.last_frame = EncodedFrame::of(&frame);

@@ -1,8 +1,10 @@
 //! Only the feed has the messages that ask not to be stored.
 
-use conclave_xmpp::{Element, Feature, ns};
+use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
+use conclave_muc::Change;
+use conclave_xmpp::{Element, ns};
 
-use super::{now, read_on, room_at_level, room_with_events};
+use super::{now, read_on, room_with_events};
 use crate::bench::{Bench, iq, say};
 
 fn aside(text: &str) -> Element {
@@ -31,9 +33,23 @@ fn the_archive_neither_shows_nor_counts_what_is_stored_for_the_feed() {
     assert_eq!(read_on(&mut bench, &mut cursor)[..2], ["message.sent ann@h hush"; 2]);
 }
 
+/// Levels 18 and 19 put a message for the feed into the room's own archive.
+fn archive_despite_hint(entry: &mut ShardEntry) {
+    if let ShardChange::Room { change: Change::Message(said), .. } = &mut entry.change
+        && said.feed_only
+    {
+        said.feed_only = false;
+        said.unstored_id = false;
+        said.historic = true;
+        said.skips_history = true;
+    }
+}
+
 #[test]
 fn queries_skip_what_an_earlier_level_has_archived_against_a_hint() {
-    let mut bench = room_at_level("message.sent", Feature::EventFeed.level());
+    let mut bench = room_with_events("message.sent");
+    bench.rewrite = Some(archive_despite_hint);
+
     let mut cursor = now(&mut bench);
     let subject = without_body(Element::new("subject", ns::CLIENT).with_text("news"));
     let retraction = aside("fallback").with_child(Element::new("retract", ns::RETRACT).with("id", "unknown"));

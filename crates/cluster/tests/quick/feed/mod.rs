@@ -12,7 +12,6 @@ use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::feed::{
     FeedContent, FeedItem, FeedQuery, FeedStart, PAGE_BYTES_MAX, PAGE_EVENTS_MAX, ShardCursor, ShardPage,
 };
-use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
 use conclave_muc::BackendSettings;
 use conclave_muc::events::{Event, EventData, EventKinds, EventOccupant};
@@ -26,11 +25,7 @@ fn with_events(kinds: &str) -> BackendSettings {
 
 /// A shard with these kinds of event, and a room that Ann has opened.
 pub fn room_with_events(kinds: &str) -> Bench {
-    room_at_level(kinds, FEATURE_LEVEL)
-}
-
-fn room_at_level(kinds: &str, feature_level: u32) -> Bench {
-    let mut bench = Bench::at_level(feature_level);
+    let mut bench = Bench::new();
     bench.run(|replica, out| replica.note_backend_settings(with_events(kinds), out));
     bench.ask_each("ann", [join("Ann"), open()]);
     bench

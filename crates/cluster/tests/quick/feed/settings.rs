@@ -5,7 +5,7 @@ use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::home::JobResult;
 use conclave_cluster::meta::with_archive;
 use conclave_muc::{BackendSettings, RoomPrefixes};
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::BareJid;
 
 use super::{now, read_on, room_with_events, verdict, with_events};
 use crate::bench::{Bench, HERE, finds, say};
@@ -22,10 +22,9 @@ fn confirm(bench: &mut Bench, epoch: u64, settings: Option<BackendSettings>) {
 }
 
 #[test]
-fn nothing_is_logged_without_a_backend_or_below_its_level() {
-    let level = Feature::EventFeed.level();
-    for (level, kinds, entries) in [(level, "", 0), (level - 1, "*", 0), (level, "*", 1)] {
-        let mut bench = Bench::at_level(level);
+fn nothing_is_logged_without_a_backend() {
+    for (kinds, entries) in [("", 0), ("*", 1)] {
+        let mut bench = Bench::new();
         assert!(note(&mut bench, with_events(kinds)).is_empty());
         assert_eq!(bench.log.len(), entries);
     }

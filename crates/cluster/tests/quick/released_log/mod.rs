@@ -7,11 +7,9 @@ use std::path::Path;
 use std::{fs, thread};
 
 use conclave_testkit::fixtures::{Fixture, unpack_all};
-use conclave_xmpp::Feature;
 
 /// Each log, with the first feature level that has recorded it.
-const LOGS: [(&str, u32); 4] =
-    [("scenarios", 1), ("killed", 1), ("phones", Feature::Push.level()), ("imports", Feature::Imports.level())];
+const LOGS: [(&str, u32); 4] = [("scenarios", 1), ("killed", 1), ("phones", 12), ("imports", 13)];
 
 /// The archives of all releases.
 pub fn releases() -> impl Iterator<Item = Fixture> {

@@ -240,7 +240,7 @@ pub fn changes() -> Vec<Change> {
     ]
 }
 
-/// One change of every kind that feature level 3 brings. No home decides them below that level.
+/// One change of every kind that feature level 3 brings.
 pub fn changes_of_level_3() -> Vec<Change> {
     let item = |nick| Item::Affiliation {
         jid: bare("a@h"),
@@ -273,8 +273,7 @@ pub fn changes_of_level_3() -> Vec<Change> {
     ]
 }
 
-/// Changes that no home decides below feature level 4, and every field of a configuration that this level brings. Below it, rooms have
-/// their defaults.
+/// The changes that feature level 4 brings, with its fields of a configuration.
 pub fn changes_of_level_4() -> Vec<Change> {
     let retraction = |reason| {
         Change::Retract(Retraction {
@@ -306,13 +305,13 @@ pub fn changes_of_level_4() -> Vec<Change> {
     changes.into_iter().chain(changes_of_tokens()).chain(changes_of_looks()).collect()
 }
 
-/// Changes that no home decides below feature level 12.
+/// The changes that feature level 12 brings.
 pub fn changes_of_level_12() -> Vec<Change> {
     let config = Box::new(RoomConfig { guests: Some(Role::Visitor), ..config() });
     vec![Change::Configure(Configuration::of(config))]
 }
 
-/// Changes that no home decides below feature level 6.
+/// The changes that feature level 6 brings.
 pub fn changes_of_level_6() -> Vec<Change> {
     let item = Item::Affiliation {
         jid: bare("a@h"),
@@ -420,7 +419,7 @@ fn changes_of_looks() -> Vec<Change> {
     hats.chain(others).collect()
 }
 
-/// The mute of an account, and its end. No home decides them below feature level 18.
+/// The mute of an account, and its end.
 pub fn account_mutes() -> [Change; 2] {
     let muted = conclave_muc::Muted { until: Expiry { clock: ClockTime(7), shown: Timestamp(9) }, had_voice: true };
     [Some(muted), None].map(|muted| {
@@ -442,7 +441,7 @@ pub fn request_changes() -> [Change; 4] {
     .map(Change::Request)
 }
 
-/// Joins with a role that the backend has assigned. No home decides them below feature level 18.
+/// Joins with a role that the backend has assigned.
 pub fn assigned_joins() -> [Change; 2] {
     let Some(Change::Join(join)) = changes().into_iter().find(|change| matches!(change, Change::Join(_))) else {
         panic!("the samples have no join");
@@ -451,7 +450,6 @@ pub fn assigned_joins() -> [Change; 2] {
         .map(|has_voice| Change::Join(Join { assigned_voice: Some(has_voice), is_assigned_visitor: !has_voice, ..join.clone() }))
 }
 
-/// No home decides it below feature level 20.
 pub fn registration_through_domain() -> Change {
     Change::Register {
         jid: bare("a@h"),

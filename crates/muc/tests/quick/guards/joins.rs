@@ -1,3 +1,4 @@
+use conclave_muc::Change;
 use conclave_muc::consent::Verdict;
 
 use super::{asked, assert_denied, has};
@@ -167,6 +168,13 @@ fn the_end_of_a_mute_restores_the_assigned_voice_unless_a_moderator_has_changed_
     }
 }
 
+/// A join from before feature level 20.
+fn without_visitor_mark(change: &mut Change) {
+    if let Change::Join(entered) = change {
+        entered.is_assigned_visitor = false;
+    }
+}
+
 #[test]
 fn no_option_or_membership_gives_an_assigned_visitor_voice() {
     let set = |option: &str, values: [&str; 2]| values.map(|value| configure(&[(option, value)])).concat();
@@ -175,16 +183,18 @@ fn no_option_or_membership_gives_an_assigned_visitor_voice() {
     };
     let moderation = set("muc#roomconfig_moderatedroom", ["1", "0"]);
 
-    for (level, who, script) in [
-        (19, "ann", moderation.clone()),
-        (19, GUEST, set("muc#roomconfig_guests", ["visitors", "participants"])),
-        (19, "ann", give("affiliation", ["member", "none"])),
-        (20, "ann", give("affiliation", ["admin", "member"])),
-        (20, "adm", give("affiliation", ["member", "none"])),
-        (20, "ann", give("role", ["participant", "visitor"]) + &moderation),
+    for (is_old, who, script) in [
+        (true, "ann", moderation.clone()),
+        (true, GUEST, set("muc#roomconfig_guests", ["visitors", "participants"])),
+        (true, "ann", give("affiliation", ["member", "none"])),
+        (false, "ann", give("affiliation", ["admin", "member"])),
+        (false, "adm", give("affiliation", ["member", "none"])),
+        (false, "ann", give("role", ["participant", "visitor"]) + &moderation),
     ] {
         let mut stage = guarded();
-        stage.service.feature_level = level;
+        if is_old {
+            stage.as_logged = without_visitor_mark;
+        }
         stage.play(&configure(&[("muc#roomconfig_guests", "participants")]));
         stage.verdict = yes(None, Some("visitor"));
 

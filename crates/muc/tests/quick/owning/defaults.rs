@@ -79,13 +79,6 @@ fn the_defaults_give_nobody_more_than_the_service_allows() {
 }
 
 #[test]
-fn the_defaults_wait_for_feature_level_6() {
-    let mut stage = with("publicroom=1");
-    stage.service.feature_level = 5;
-    assert_eq!(created(stage, "owner"), RoomConfig::default());
-}
-
-#[test]
 fn a_room_that_the_service_makes_has_the_defaults_and_is_persistent() {
     let mut stage = with("persistentroom=0,publicroom=1,moderatedroom=1");
     stage.service.publicity_restricted = true;

@@ -55,6 +55,8 @@ pub struct Stage {
     pub questions: Vec<Requested>,
     /// What only the rights of a service admin have allowed.
     pub privilege_uses: Vec<PrivilegeUse>,
+    /// Turns a decided change into the one that an older version would have logged.
+    pub as_logged: fn(&mut Change),
     seats: Seats<FullJid>,
     pub index: u64,
     ids: BTreeMap<String, u64>,
@@ -86,6 +88,7 @@ impl Stage {
             verdict: Verdict::Allow(Assignment::default()),
             questions: Vec::new(),
             privilege_uses: Vec::new(),
+            as_logged: |_| {},
             seats: Seats::default(),
             index: 0,
             ids: BTreeMap::new(),
@@ -132,6 +135,15 @@ impl Stage {
             }
         }
         std::mem::take(&mut self.out)
+    }
+
+    /// Like [`Stage::play`], with the entries of an older version.
+    pub fn play_as_logged(&mut self, as_logged: fn(&mut Change), script: &str) -> String {
+        let usual = std::mem::replace(&mut self.as_logged, as_logged);
+        let sent = self.play(script);
+
+        self.as_logged = usual;
+        sent
     }
 
     /// Sends one stanza, and returns the stanzas that the sender gets, as bytes on the wire.
@@ -254,7 +266,9 @@ impl Stage {
         self.privilege_uses.extend(decided.iter().filter_map(|outcome| self.room.privilege_used(&request, &context, outcome)));
 
         match decided {
-            Ok(Outcome::Log(change)) => {
+            Ok(Outcome::Log(mut change)) => {
+                (self.as_logged)(&mut change);
+
                 let (iq, presence) = match request.what.stanza() {
                     Some(Stanza::Iq(iq)) => (iq.head.id.clone(), None),
                     Some(Stanza::Presence(presence)) => (None, presence.head.id.clone()),

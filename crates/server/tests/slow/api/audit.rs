@@ -101,18 +101,6 @@ fn an_upgrade_opens_no_new_call_to_an_old_token() {
     let old = run(&node, &format!("token add old --may {OLD_RIGHTS}"));
     let tokens = run(&node, "token list");
     assert!(!tokens.contains("names") && !tokens.contains("audit"), "{tokens}");
-    for words in [
-        "token add new --may names",
-        "token add new --may audit",
-        "token add new --may bans",
-        "token add new --may reports",
-        "token add new --may files",
-        "audit",
-        "ban add a@example.net",
-    ] {
-        let complaint = CONCLAVE.run(&node.dir, &Vec::from_iter(words.split(' '))).failure();
-        assert!(complaint.contains("needs feature level 20"), "{complaint}");
-    }
 
     run(&node, "cluster upgrade");
     assert_eq!(run(&node, "token list"), tokens);

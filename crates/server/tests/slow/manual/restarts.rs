@@ -5,7 +5,6 @@ use std::fs;
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_server::admin::cluster::NodeStands;
 
-use super::PAGES;
 use super::page::Section;
 use super::site::{META, Site};
 use crate::common::{CONCLAVE, between};
@@ -43,25 +42,8 @@ fn download_package(site: &Site, machine: usize, script: &str) {
     fs::write(site.cluster[machine].home.join(name), CONCLAVE.0).unwrap();
 }
 
-/// The machine on which the operator works during an upgrade.
-fn first_to_upgrade(site: &Site) -> usize {
-    site.non_voters(META).pop().unwrap_or(1)
-}
-
-pub fn upgrade_first_node(site: &mut Site, section: &Section) {
-    let machine = first_to_upgrade(site);
-    site.cluster.await_balanced();
-    site.run(machine, &Section::find(&PAGES, "Backups").script("backup check"));
-    site.run(machine, &section.script("can-stop"));
-
-    let script = section.script("apt-get");
-    download_package(site, machine, &script);
-    site.run(machine, &script);
-    assert_eq!(site.line(machine).version, VERSION);
-}
-
 pub fn upgrade(site: &mut Site, section: &Section) {
-    let machine = first_to_upgrade(site);
+    let machine = site.non_voters(META).pop().unwrap_or(1);
     let before = site.status().nodes;
 
     // `--to` would skip every node if the old program has the version of the new one.

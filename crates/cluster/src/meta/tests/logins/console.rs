@@ -198,10 +198,3 @@ fn a_restore_keeps_the_flag_and_drops_the_logins() {
     assert!(restored.is_console_admin(&ann()));
     assert_eq!(restored.console_login(&digest(1), UnixSeconds(0)), None);
 }
-
-#[test]
-fn older_nodes_get_no_records_of_admins() {
-    let Site(mut meta) = Site::new();
-    meta.apply(&MetaChange::FeatureLevel(18));
-    assert_eq!(ask(&mut meta, grant("ann", false).into()), Err(MetaRefusal::LevelTooLow { is: 18, needs: 19 }));
-}

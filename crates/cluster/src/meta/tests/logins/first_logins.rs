@@ -88,16 +88,3 @@ fn only_the_last_deletion_of_a_token_account_is_kept_until_it_expires() {
     site.admit(login("bob", "2", None), DELETED + 2 * WEEK);
     assert_eq!(site.stored("token-deletion/").len(), 0);
 }
-
-#[test]
-fn batches_and_deletion_times_need_their_level() {
-    let mut site = Site::new();
-    site.0.apply(&MetaChange::FeatureLevel(17));
-
-    for request in [
-        MetaRequest::AdmitAll { logins: Vec::new(), now: UnixSeconds(0) },
-        MetaRequest::DeleteAccount { account: jid("user"), now: UnixSeconds(0) },
-    ] {
-        assert_eq!(ask(&mut site.0, request), Err(MetaRefusal::LevelTooLow { is: 17, needs: 18 }));
-    }
-}

@@ -107,17 +107,3 @@ fn the_name_of_an_invitation_beats_the_form_and_a_reset_sets_none() {
 
     assert_eq!(["ann", "bob", "user"].map(|login| name_of(&site, login)), [Some("Given"), Some("Typed"), None]);
 }
-
-#[test]
-fn no_name_is_stored_below_its_feature_level() {
-    let mut site = Site::new();
-    site.0.apply(&MetaChange::FeatureLevel(19));
-
-    let named = AccountInvitation { full_name: FullName::parse("Given").ok(), ..invitation(None, None) };
-    for request in [renaming(&[("user", "Uma")]), MetaRequest::AddInvitation(digest(1), named)] {
-        assert_eq!(site.0.decide(&request).err(), Some(MetaRefusal::LevelTooLow { is: 19, needs: 20 }));
-    }
-
-    redeem_as(&mut site, "bob", invitation(None, None));
-    assert_eq!(name_of(&site, "bob"), None);
-}

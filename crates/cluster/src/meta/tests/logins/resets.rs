@@ -105,15 +105,6 @@ fn new_keys_outdate_each_earlier_login_whatever_request_brings_them() {
 }
 
 #[test]
-fn older_nodes_get_no_login_versions() {
-    let mut site = Site::new();
-    site.0.apply(&MetaChange::FeatureLevel(conclave_xmpp::Feature::LoginVersions.level() - 1));
-
-    site.account(SetPassword(jid("user"), keys(2))).unwrap();
-    assert_eq!(*user_of(&site), Account::new(keys(2), 0, Source::Password));
-}
-
-#[test]
 fn a_change_of_the_account_ends_its_reset_and_keeps_its_count() {
     for change in [
         reset(3, "user", None),
@@ -197,15 +188,4 @@ fn a_restore_drops_resets_and_invitations() {
     };
     let (restored, _) = Meta::read(&site.0.records()).unwrap().restored(new).unwrap();
     assert_eq!([1, 2].map(|token| restored.open_invitation(&digest(token), UnixSeconds(0)).is_ok()), [false, false]);
-}
-
-#[test]
-fn older_nodes_get_neither_resets_nor_issuers() {
-    let mut site = Site::new();
-    let needs = conclave_xmpp::Feature::WebLinks.level();
-    site.0.apply(&MetaChange::FeatureLevel(needs - 1));
-
-    for request in [reset(1, "user", None), issued(1, helpdesk())] {
-        assert_eq!(site.0.decide(&request), Err(MetaRefusal::LevelTooLow { is: needs - 1, needs }));
-    }
 }

@@ -1,8 +1,10 @@
 //! The homes, with their logs, state stores and archives.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use conclave_accounts::{AccountStep, remote};
+use conclave_accounts::features::messages::FiledMessage;
+use conclave_accounts::{AccountStep, SessionState, remote};
 use conclave_cluster::home::{AccountRead, HomeOutput, HomeSettings, Job, JobResult, Notice, ReadJob, ReadResult};
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
@@ -10,10 +12,11 @@ use conclave_cluster::shard::values;
 use conclave_cluster::wire::log;
 use conclave_cluster::{Incarnation, Replica};
 use conclave_muc::archive::Archived;
-use conclave_xmpp::Fragment;
 use conclave_xmpp::archive::{AccountMessage, InMemory, Retention};
+use conclave_xmpp::{Fragment, Stanza};
 
-use super::{GRACE_MS, Lane, World};
+use super::{GRACE_MS, Lane, World, account, shard_of};
+use crate::accounts::stanzas::chat;
 use crate::bench::{HERE, checkpoint};
 
 const SETTINGS: HomeSettings = HomeSettings { grace_ms: GRACE_MS, sessions_per_account_max: 10, feature_level: FEATURE_LEVEL };
@@ -182,5 +185,41 @@ impl World {
         home.log.push(log::encode(&entry, FEATURE_LEVEL));
         self.restart(shard);
         self.settle();
+    }
+
+    /// Logs a change of a session's state past the rules.
+    pub fn preload_state(&mut self, who: &str, change: impl FnOnce(&mut SessionState)) {
+        self.settle();
+        let session = self.client(who).session.clone();
+        let shard = shard_of(&session.jid.to_bare());
+        let bound = self.homes[shard].replica.shard().accounts().get(&session).unwrap().clone();
+
+        let mut state = bound.state.unwrap();
+        change(Arc::make_mut(&mut state));
+        self.preload(shard, [AccountStep::State(session, bound.priority, state)]);
+    }
+
+    /// Logs a message from `ann/1` to Bob as before feature level 15: it is archived, and not pending. Without a receiver, it
+    /// enters the offline list.
+    pub fn preload_untracked(&mut self, body: &str, receiver: Option<&str>) {
+        let from = self.client("ann/1").session.jid.clone();
+        let sent = FiledMessage {
+            account: account("ann"),
+            stanza: Stanza::from_text(chat("bob", body).as_bytes()).unwrap().relayed(&from),
+            from: from.into(),
+            to: account("bob").into(),
+            salt: Some(1),
+            waits: false,
+            receivers: Vec::new(),
+            carbons: Vec::new(),
+            tracking: None,
+        };
+
+        let receivers = Vec::from_iter(receiver.map(|who| self.client(who).session.clone()));
+        let received = FiledMessage { account: account("bob"), waits: receivers.is_empty(), receivers, ..sent.clone() };
+
+        for filed in [sent, received] {
+            self.preload(shard_of(&filed.account), [AccountStep::Message(Box::new(filed))]);
+        }
     }
 }

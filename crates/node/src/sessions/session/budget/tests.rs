@@ -1,4 +1,5 @@
 use conclave_cluster::home::HomeSettings;
+use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_muc::Service;
 use conclave_xmpp::backlog::{Amount, Backlog, Outgoing};
 use futures_util::FutureExt;
@@ -13,7 +14,7 @@ fn table() -> SessionTable {
     let table = SessionTable::new(Amount { bytes: 4096 * KIB, stanzas: 10_000 }, 1, Arc::new(Metrics::new()));
     let budgets = Budgets { rooms_max: 0, bytes_per_minute: 1000, memory_bytes_max: 1 << 20 };
     let service = Arc::new(Service { budgets, admins: vec![BareJid::parse("admin@h").unwrap()], ..Service::default() });
-    let home = HomeSettings { grace_ms: 0, sessions_per_account_max: 32, feature_level: 1 };
+    let home = HomeSettings { grace_ms: 0, sessions_per_account_max: 32, feature_level: FEATURE_LEVEL };
     table.budgets.follow(
         watch::channel(HomeTerms {
             service,

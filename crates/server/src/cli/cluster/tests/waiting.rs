@@ -47,7 +47,7 @@ fn scripted_cluster(script: impl Fn(bool, usize) -> ClusterStatus + Send + 'stat
 /// The same cluster after a change to every node.
 fn with(mut status: ClusterStatus, change: impl Fn(&mut NodeLine)) -> ClusterStatus {
     status.nodes.iter_mut().for_each(change);
-    ClusterStatus::new(status.cluster, 1, 1, status.nodes, status.groups)
+    ClusterStatus::new(status.cluster, 1, status.feature_level, status.nodes, status.groups)
 }
 
 fn alarmed(line: &mut NodeLine) {
