@@ -39,7 +39,7 @@ pub enum AccountEvent {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Request {
-    /// Enables carbons. Only sessions with the account features can.
+    /// Enables carbons.
     Carbons,
     Presence,
     Message {

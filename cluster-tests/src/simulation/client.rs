@@ -26,7 +26,6 @@ pub struct SimulatedClient {
     /// Complaints about stanzas that it should not have been sent.
     pub oddities: Vec<String>,
     pub(crate) inbox: Rc<RefCell<Vec<Vec<u8>>>>,
-    pub(crate) replaced: Rc<RefCell<bool>>,
     /// Whether its node has ended the session, because it has lost a seat.
     pub is_reset: Rc<Cell<bool>>,
     pub(crate) next_number: u64,
@@ -36,10 +35,6 @@ pub struct SimulatedClient {
     pub(crate) relayed: BTreeSet<u64>,
     /// The numbers of requests that were carried out, in the order in which it learnt that.
     pub(crate) answers: Vec<u64>,
-    /// The numbers of its requests to hold its full JID again.
-    pub(crate) rebinds: BTreeSet<u64>,
-    /// Whether it has asked to hold its full JID.
-    pub bound: bool,
     /// The ids of its messages that have neither come back nor been refused.
     pub(crate) sends: BTreeSet<String>,
 }
@@ -65,21 +60,13 @@ impl SimulatedClient {
             stays: BTreeMap::new(),
             oddities: Vec::new(),
             inbox: Rc::default(),
-            replaced: Rc::default(),
             is_reset: Rc::default(),
             next_number: 1,
             pending: BTreeSet::new(),
             relayed: BTreeSet::new(),
             answers: Vec::new(),
-            rebinds: BTreeSet::new(),
-            bound: false,
             sends: BTreeSet::new(),
         }
-    }
-
-    /// Whether it was told that its full JID has a newer holder.
-    pub fn is_replaced(&self) -> bool {
-        *self.replaced.borrow()
     }
 
     /// The name of the session in the history.

@@ -29,7 +29,7 @@ pub trait Receiver {
 
     fn push(&self, stanza: Outgoing);
 
-    fn replaced(&self);
+    fn replaced(&self) {}
 
     fn lost_seat(&self) {}
 
@@ -57,8 +57,6 @@ pub trait Receiver {
 pub struct Bound {
     pub session: Session,
     pub inbox: Rc<RefCell<Vec<Vec<u8>>>>,
-    /// Whether its full JID has a newer holder.
-    pub replaced: Rc<RefCell<bool>>,
     /// Whether the node has ended it, because it has lost a seat.
     pub is_reset: Rc<Cell<bool>>,
     /// The last mark. The client takes each stanza at once.
@@ -75,7 +73,7 @@ pub fn bytes_for(session: &Session, stanza: &Outgoing) -> Vec<u8> {
 
 impl Bound {
     pub fn new(session: Session) -> Bound {
-        Bound { session, inbox: Rc::default(), replaced: Rc::default(), is_reset: Rc::default(), taken: 0.into() }
+        Bound { session, inbox: Rc::default(), is_reset: Rc::default(), taken: 0.into() }
     }
 }
 
@@ -100,10 +98,6 @@ impl Receiver for Bound {
 
     fn progress(&self) -> Progress {
         Progress { taken: self.taken.get(), has_more: false }
-    }
-
-    fn replaced(&self) {
-        *self.replaced.borrow_mut() = true;
     }
 }
 
@@ -254,12 +248,10 @@ impl EdgeTask {
         u64::MAX - u64::from(self.node)
     }
 
-    /// Tells the edge its node's incarnation. Returns whether that is news.
-    pub fn note_me(&mut self, me: Incarnation, net: &mut SimulatedNet) -> bool {
-        let news = self.me() != me;
+    /// Tells the edge its node's incarnation.
+    pub fn note_me(&mut self, me: Incarnation, net: &mut SimulatedNet) {
         self.driver.note_me(me, net.now);
         self.carry_out(net);
-        news
     }
 
     /// Tells the edge the leader, as the replica of its node knows it.

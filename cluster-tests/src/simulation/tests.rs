@@ -48,9 +48,7 @@ trials! {
     what_a_new_home_lacks_comes_from_another_replica
     an_edge_that_missed_frames_for_good_is_told_so
     whoever_lost_the_seat_while_its_node_was_taken_for_dead_is_told_so
-    messages_from_user_to_user_arrive_once_and_in_order
     a_question_between_occupants_is_answered_once
-    a_session_of_a_node_that_was_taken_for_dead_is_bound_again_unless_there_is_a_newer_one
     a_private_message_reaches_its_occupant_alone
     answers_come_in_the_order_of_what_was_asked
     a_deposed_home_answers_nothing

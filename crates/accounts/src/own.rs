@@ -1,11 +1,11 @@
-//! Answers a session's IQs to its own account (RFC 6120 §10.3), and its discovery requests to other accounts.
+//! Answers a session's IQs to its own account (RFC 6120 §10.3).
 
 use conclave_xmpp::{Condition, Element, Iq, IqKind, Presence, PresenceKind, StanzaError, ns};
 
 use crate::features::discovery::{feature, identity};
 use crate::features::roster;
 
-/// Answers a session's IQ to its own account. A session from before feature level 10 also gets an empty roster here.
+/// Answers a session's IQ to its own account. A guest also gets an empty roster here.
 pub fn own(iq: &Iq) -> Result<Option<Element>, StanzaError> {
     let query = iq.payload().ok_or_else(|| StanzaError::new(Condition::BadRequest))?;
     match (iq.kind, query.name(), query.namespace()) {
@@ -20,13 +20,6 @@ pub fn own(iq: &Iq) -> Result<Option<Element>, StanzaError> {
         (IqKind::Set, "session", ns::SESSION) => Ok(None),
         _ => Err(StanzaError::new(Condition::ServiceUnavailable)),
     }
-}
-
-/// Answers a `disco#items` request to another account; `None` for any other IQ. The list is always empty, because accounts hide
-/// their sessions. An unknown account gets the same reply, which prevents account enumeration (XEP-0030 §8).
-pub fn items_of_another(iq: &Iq) -> Option<Element> {
-    let query = iq.payload().filter(|query| iq.kind == IqKind::Get && query.is("query", ns::DISCO_ITEMS))?;
-    Some(Element::new("query", ns::DISCO_ITEMS).with_some("node", query.attribute("node")))
 }
 
 /// The disco#info of an account without features. `kind` is the type of its identity.

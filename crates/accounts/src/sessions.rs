@@ -5,7 +5,6 @@
 //! replace another only if its id is higher.
 
 mod account_data;
-mod presences;
 mod receivers;
 mod state;
 #[cfg(test)]
@@ -21,7 +20,6 @@ use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use crate::AccountData;
 use crate::outbox::Outbox;
 
-pub use presences::Unannounced;
 pub use receivers::relayed;
 pub(crate) use receivers::{goes_to_account, relayed_abroad};
 pub use state::{BindOptions, SessionState};
@@ -55,7 +53,7 @@ pub struct BoundSession {
     pub priority: Option<i8>,
     /// `Some` if the client can resume the session at any node. Since feature level 5.
     pub resumption: Option<Resumption>,
-    /// `Some` if the session was bound at feature level 10 or later.
+    /// `None` for a guest, a session of the gateway, and a stored session from before feature level 10.
     pub state: Option<Arc<SessionState>>,
 }
 

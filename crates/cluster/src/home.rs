@@ -181,7 +181,7 @@ impl Home {
         let parts = Parts {
             rooms: Rooms::default(),
             accounts: Accounts::new(),
-            sessions: Sessions::new(shard),
+            sessions: Sessions::default(),
             teams: Reconciliation::default(),
         };
         Home { activation, shared, parts, next_pack: 0 }
@@ -274,8 +274,6 @@ impl Home {
         sessions.committed(home, &commit);
         rooms.committed(home, &commit);
         teams.committed(&commit);
-        sessions.note_availability(home, commit.change);
-        sessions.announce_availability(home);
         self.parts.release(home);
         self.parts.accounts.committed(home, &commit);
         true

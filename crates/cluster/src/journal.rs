@@ -82,7 +82,7 @@ pub struct SnapshotHeader {
     pub resets: u64,
     /// The version of the session's login. Since feature level 21.
     pub login_version: u64,
-    /// Whether the session was bound with the account features of level 10.
+    /// Whether the session has the account features. Guests lack them, and so do sessions from before feature level 10.
     pub has_account_features: bool,
     /// Whether the session has enabled push. If so, the standby adopts it first when its node dies.
     pub has_push: bool,

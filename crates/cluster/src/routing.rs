@@ -16,13 +16,13 @@ use std::sync::Arc;
 
 use conclave_accounts::features::conversations::ListRequest;
 use conclave_accounts::features::registration::Registration;
-use conclave_accounts::{AccountIq, own, vcard};
+use conclave_accounts::own;
 use conclave_muc::Service;
 use conclave_muc::discovery::commands::{self, CommandCaller, CommandPlan};
 use conclave_muc::discovery::{self, ServiceReply};
 use conclave_muc::listing::{HiddenRooms, RoomQuery};
 use conclave_xmpp::{
-    BareJid, Condition, Element, Encoded, Feature, FullJid, Iq, Jid, Presence, PresenceKind, Stanza, StanzaError, Timestamp,
+    BareJid, Condition, Element, Encoded, FullJid, Iq, Jid, Presence, PresenceKind, Stanza, StanzaError, Timestamp,
 };
 
 use crate::room_search::RoomSearch;
@@ -47,7 +47,7 @@ pub struct RoutingContext<'a> {
     pub random: fn() -> [u8; 32],
     /// Returns for how many seconds the node has run.
     pub uptime: &'a dyn Fn() -> u64,
-    /// Whether the sender was bound with the account features of level 10.
+    /// Whether the sender has the account features. Guests and the sessions of the gateway lack them.
     pub has_account_features: bool,
     /// Returns whether the sender's account blocks anybody.
     pub has_blocklist: &'a dyn Fn() -> bool,
@@ -64,8 +64,6 @@ pub enum Destination {
     Room(BareJid, Stanza),
     /// Send the stanza to the home of the account that this address belongs to.
     User(Jid, Stanza),
-    /// Send the vCard IQ of a session without the account features to the home of the account.
-    Account(AccountIq),
     /// Send the stanza to the home of this account, as `RequestKind::AccountStanza`.
     Accounts(BareJid, Stanza),
     /// Carry out this request about the sender's account, and answer the IQ.
@@ -133,17 +131,7 @@ fn route_within(sender: &FullJid, mut stanza: Stanza, context: &RoutingContext) 
             return accounts::route(sender, stanza, context);
         }
     }
-    if let Some(iq) = vcard::request(&stanza)
-        && (context.service)().has(Feature::AccountVCards)
-        && let Some(account) = account_at(iq.head.to.as_ref(), sender, context)
-    {
-        let request = AccountIq { account, sender: sender.clone(), iq: iq.clone() };
-        let checked = if request.is_query() { Ok(()) } else { vcard::validate(&request).map(drop) };
-        return match checked {
-            Ok(()) => Destination::Account(request),
-            Err(error) => Destination::Reply(stanza.error_reply(&error)),
-        };
-    }
+
     let Some(to) = &stanza.head().to else { return to_own_account(sender, stanza) };
     if to.domain() == context.service_domain.domain() {
         return if to.local().is_some() { Destination::Room(to.to_bare(), stanza) } else { to_service(sender, stanza, context) };
@@ -152,23 +140,18 @@ fn route_within(sender: &FullJid, mut stanza: Stanza, context: &RoutingContext) 
         return uploads::route(sender, stanza, context);
     }
     if to.domain() != context.domain.domain() {
-        let text = match ((context.service)().has_gateway(), context.has_account_features) {
-            (true, true) => return Destination::Accounts(sender.to_bare(), stanza),
-            (true, false) => "your session is older than this server's federation; log in again".to_owned(),
-            (false, _) => format!("\"{}\" is not served here, and federation is not enabled", to.domain()),
-        };
+        if context.has_account_features && (context.service)().has_gateway() {
+            return Destination::Accounts(sender.to_bare(), stanza);
+        }
+
+        let text = format!("\"{}\" is not served here, and federation is not enabled", to.domain());
         return Destination::Reply(stanza.error_reply(&StanzaError::new(Condition::RemoteServerNotFound).text(text)));
     }
     if to.local().is_none() {
         return domain::route(stanza, context);
     }
-    if let (Stanza::Iq(iq), None) = (&stanza, to.resource()) {
-        if to.to_bare() == sender.to_bare() {
-            return to_own_account(sender, stanza);
-        }
-        if let Some(items) = own::items_of_another(iq) {
-            return Destination::Reply(Some(iq.result(Some(&items))));
-        }
+    if matches!(stanza, Stanza::Iq(_)) && sender.to_bare() == *to {
+        return to_own_account(sender, stanza);
     }
     Destination::User(to.clone(), stanza)
 }

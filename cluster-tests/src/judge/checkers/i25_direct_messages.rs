@@ -1,15 +1,12 @@
 //! I25: an acknowledged direct message is once in both archives, in the order of sending, or an error goes back.
 //!
 //! An error reaches only a session that is there. So a message may vanish if its sender's session has ended, but only if the
-//! receiver had a reason to refuse it. A session without the account features writes to the receiver's archive at most.
+//! receiver had a reason to refuse it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::judge::evidence::{Accounts, Call, DeviceSession, Evidence, bare};
+use crate::judge::evidence::{Accounts, Call, Evidence, bare};
 use crate::judge::{AccountEvent, Breach, Findings, InvariantVerdict, Request, Via};
-
-/// Without faults, a message reaches its receiver's socket within this many microseconds.
-const UNDER_WAY: u64 = 5_000_000;
 
 pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     let (accounts, mut findings) = (&evidence.accounts, Findings::default());
@@ -28,10 +25,7 @@ pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     for call in accounts.calls.values().filter(|call| call.error.is_none()) {
         let Request::Message { to } = call.request else { continue };
         findings.checked += usize::from(call.done.is_some());
-        let lacking = match accounts.session_of(call).has_features {
-            true => lacking_archive(evidence, call, bare(to)),
-            false => is_undelivered(evidence, call, bare(to)).then(|| bare(to)),
-        };
+        let lacking = lacking_archive(evidence, call, bare(to));
         let what = lacking.map(|account| format!("{account} lacks {}, and no error came back", call.send));
         findings.breaches.extend(what.map(|what| Breach::new(what, &[call.line])));
     }
@@ -84,18 +78,6 @@ fn may_refuse(evidence: &Evidence<'_>, receiver: &str, sender: &str) -> bool {
         || evidence.troubles.iter().any(|trouble| trouble.class == "disk_fills")
 }
 
-/// Without an archive, a message is lost with a session that does not read it.
-fn is_undelivered(evidence: &Evidence<'_>, call: &Call<'_>, receiver: &str) -> bool {
-    let (accounts, Some(done)) = (&evidence.accounts, call.done) else { return false };
-    let margin = UNDER_WAY + evidence.run.plan.grace_ms * 1000;
-    let is_near = |session: &DeviceSession<'_>| {
-        session.began < done + UNDER_WAY && session.ended.is_some_and(|ended| ended.abs_diff(done) < margin)
-    };
-    is_archived(accounts, receiver, call) != Some(true)
-        && accounts.session_of(call).ended.is_none_or(|ended| ended > done + margin)
-        && !accounts.sessions_of(receiver).any(|session| session.has_seen(call.send) || is_near(session))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -133,10 +115,9 @@ mod tests {
     }
 
     #[test]
-    fn a_message_of_an_older_session_arrives_once_without_an_archive() {
-        let (sent, gets) = ("a/1 . message m1 b\na/1 . done m1", "\nb/1 . gets m1 live");
-        assert_eq!(breach(sent), "b lacks m1, and no error came back");
-        assert!(judged(&format!("{sent}{gets}")).passed());
-        assert_eq!(breach(&format!("{sent}{gets}{gets}")), "the stream of b/1 has m1 twice");
+    fn a_stream_has_a_message_once() {
+        let gets = "b/1 . gets m1 live";
+        assert!(judged(&sketch(gets, "1:m1", "1:m1")).passed());
+        assert_eq!(breach(&sketch(&format!("{gets}\n{gets}"), "1:m1", "1:m1")), "the stream of b/1 has m1 twice");
     }
 }

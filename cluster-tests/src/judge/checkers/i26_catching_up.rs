@@ -20,12 +20,11 @@ fn of_device(accounts: &Accounts<'_>, archive: &FinalArchive<'_>) -> Findings {
     let device = full(&archive.line.session);
     let sessions = accounts.sessions.values().filter(|session| full(session.name) == device && session.life == archive.life);
     let (mut known, mut breaches) = (BTreeSet::new(), Vec::new());
-    for (session, (line, event)) in sessions.flat_map(|session| session.events.iter().map(move |event| (session, event))) {
+    for (line, event) in sessions.flat_map(|session| &session.events) {
         if let AccountEvent::Asked { send, .. } | AccountEvent::Message { send, .. } = event {
             known.insert(send);
         }
         if let AccountEvent::Message { send, stanza_id, .. } = event
-            && session.has_features
             && stanza_id.as_ref() != archive.id_of(send)
         {
             breaches.push(Breach::new(format!("{device} gets {send} with another id than the archive has"), &[line]));

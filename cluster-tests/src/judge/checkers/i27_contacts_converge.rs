@@ -135,7 +135,7 @@ fn true_statuses<'a>(evidence: &Evidence<'a>, session: &DeviceSession<'a>, now: 
     let open = &calls[calls.iter().rposition(|call| call.done.is_some())?..];
     let is_calm = open.iter().all(|call| is_settled(call.done.unwrap_or(call.line.at)))
         && !evidence.naps.touch(session.name, now.saturating_sub(SETTLED_WITHIN), u64::MAX);
-    (session.has_features && is_calm).then(|| open.iter().map(|call| Some(call.send)).collect())
+    is_calm.then(|| open.iter().map(|call| Some(call.send)).collect())
 }
 
 #[cfg(test)]

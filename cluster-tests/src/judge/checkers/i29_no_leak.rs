@@ -50,12 +50,10 @@ impl Passage<'_, '_> {
     /// Why it should not have arrived.
     fn bar(&self) -> Option<&'static str> {
         let (sender, receiver) = (self.origin.life, self.receiver);
-        // The stanzas of a session without the account features do not pass the home of their sender.
-        let is_filtered = self.accounts.session_of(self.origin).has_features;
         match self.origin.request {
             _ if sender.0 == receiver.0 => Some("which belongs to another account of its name"),
             _ if !self.is_read && self.blocks(receiver, sender.0) => Some("despite a block"),
-            _ if is_filtered && self.blocks(sender, receiver.0) => Some("despite a block"),
+            _ if self.blocks(sender, receiver.0) => Some("despite a block"),
             Request::Message { to } if bare(to) != receiver.0 => Some("which is for somebody else"),
             Request::Message { .. } => self.was_for_deleted().then_some("which was for the deleted account"),
             Request::Write { list: List::Bookmarks | List::Roster, .. } => Some("which is private"),

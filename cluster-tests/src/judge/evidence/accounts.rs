@@ -25,8 +25,6 @@ pub(crate) struct Accounts<'a> {
 pub(crate) struct DeviceSession<'a> {
     pub name: &'a str,
     pub life: Life<'a>,
-    /// Whether it was bound at a feature level with rosters and archives.
-    pub has_features: bool,
     pub began: u64,
     pub ended: Option<u64>,
     pub events: Vec<(&'a HistoryLine, &'a AccountEvent)>,
@@ -67,7 +65,7 @@ impl<'a> Accounts<'a> {
     fn take(&mut self, line: &'a HistoryLine, event: &'a AccountEvent) {
         let (name, account) = (line.session.as_str(), bare(&line.session));
         let life = (account, self.deletions.get(account).is_some_and(|(_, recreated)| *recreated <= line.at));
-        let new = DeviceSession { name, life, has_features: false, began: line.at, ended: None, events: Vec::new() };
+        let new = DeviceSession { name, life, began: line.at, ended: None, events: Vec::new() };
         let session = self.sessions.entry(name).or_insert(new);
         session.events.push((line, event));
         match event {
@@ -79,7 +77,6 @@ impl<'a> Accounts<'a> {
             AccountEvent::Done { send } => {
                 if let Some(call) = self.calls.get_mut(send.as_str()).filter(|call| call.error.is_none()) {
                     call.done = Some(line.at);
-                    session.has_features |= *call.request == Request::Carbons;
                 }
             }
             AccountEvent::Failed { send, error } => {

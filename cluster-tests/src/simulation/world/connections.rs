@@ -2,10 +2,9 @@
 
 use std::rc::Rc;
 
-use conclave_accounts::SessionRequest;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::{Request, RequestKind};
-use conclave_xmpp::{Attachment, BareJid, Element, FullJid, Jid, Session, Stanza};
+use conclave_xmpp::{BareJid, Element, FullJid, Session, Stanza};
 
 use super::super::client::SimulatedClient;
 use super::super::edge_task::Bound;
@@ -42,13 +41,8 @@ impl World {
         let id = former.map_or(next, |former| next + former.saturating_sub(next).next_multiple_of(ID_STEP));
         let session = Session { jid, id };
         let client = SimulatedClient::new(name, node, session.clone());
-        let bound = Bound {
-            session: session.clone(),
-            inbox: client.inbox.clone(),
-            replaced: client.replaced.clone(),
-            is_reset: client.is_reset.clone(),
-            taken: 0.into(),
-        };
+        let bound =
+            Bound { session: session.clone(), inbox: client.inbox.clone(), is_reset: client.is_reset.clone(), taken: 0.into() };
         if let Some(node) = self.nodes.get_mut(&node) {
             assert!(node.alive, "a client connects to a node that is dead");
             node.next_session = id + ID_STEP;
@@ -58,31 +52,6 @@ impl World {
         self.clients.len() - 1
     }
 
-    /// A client asks to hold its full JID, as a session from before feature level 10: its stanzas pass no outbox.
-    pub fn bind_without_options(&mut self, client: usize) {
-        self.clients[client].bound = true;
-        let session = self.clients[client].session.clone();
-        self.ask(
-            client,
-            RequestKind::Session(SessionRequest::Bind { session, attachment: Attachment::default(), options: None }),
-        );
-    }
-
-    /// The clients of a node ask to hold their full JIDs again. The node has another incarnation, or it has missed frames.
-    pub(super) fn rebind_all(&mut self, node: u32) {
-        for at in 0..self.clients.len() {
-            let client = &self.clients[at];
-            if client.node == node && client.connected && client.bound {
-                let session = client.session.clone();
-                let number = client.next_number;
-                let kind =
-                    SessionRequest::Rebind { session, attachment: Attachment::default(), priority: None, has_state: false };
-                self.ask(at, RequestKind::Session(kind));
-                self.clients[at].rebinds.insert(number);
-            }
-        }
-    }
-
     /// A node tells the home that it is about to end its streams. Returns the position of the session with which it does so.
     pub fn edge_ends(&mut self, node: u32) -> usize {
         let own = self.connect_as("node", "own", node);
@@ -90,25 +59,9 @@ impl World {
         own
     }
 
-    /// A client sends a stanza to another session.
-    pub fn send_to(&mut self, client: usize, to: usize, stanza: Element) {
-        let to = Jid::from(self.clients[to].session.jid.clone());
-        let stanza = Stanza::from_element(stanza.with("to", to.as_str())).unwrap_or_else(|error| panic!("{error:?}"));
-        self.ask(client, RequestKind::DirectStanza(to, stanza));
-    }
-
-    /// How many stanzas between users found no session at the edge of their receiver.
-    pub fn bounced(&self) -> usize {
-        self.nodes.values().map(|node| node.edge.bounced.len()).sum()
-    }
-
     /// Ends the connection of a client. Its node knows that at once.
     pub fn disconnect(&mut self, client: usize) {
         self.ask(client, RequestKind::LeaveRooms(Vec::new()));
-        if std::mem::take(&mut self.clients[client].bound) {
-            let session = self.clients[client].session.clone();
-            self.ask(client, RequestKind::Session(SessionRequest::Unbind { session }));
-        }
         let (node, id) = (self.clients[client].node, self.clients[client].session.id);
         if let Some(node) = self.nodes.get_mut(&node) {
             node.edge.sessions().bound.remove(&id);
@@ -186,12 +139,8 @@ impl World {
                 if *verdict == Some(Verdict::Done) && !was_relayed {
                     client.answers.push(*number);
                 }
-                match verdict {
-                    Some(Verdict::Relayed) => {
-                        client.relayed.insert(*number);
-                    }
-                    Some(Verdict::Replaced) if client.rebinds.contains(number) => *client.replaced.borrow_mut() = true,
-                    _ => {}
+                if *verdict == Some(Verdict::Relayed) {
+                    client.relayed.insert(*number);
                 }
             }
 

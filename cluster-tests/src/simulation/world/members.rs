@@ -158,8 +158,8 @@ impl World {
                 task.note_me(me, net, log);
             }
         }
-        if me.is_some_and(|me| node.edge.note_me(me, net)) {
-            self.rebind_all(id);
+        if let Some(me) = me {
+            node.edge.note_me(me, net);
         }
     }
 }

@@ -27,8 +27,6 @@ pub(crate) struct ClientState {
     open: BTreeMap<String, (Request, Vec<(String, String)>)>,
     /// The other sends without an acknowledgement, each with its number in the stream.
     unacknowledged: VecDeque<(usize, String)>,
-    /// Whether the session was bound at a feature level with rosters and archives.
-    pub has_features: bool,
     /// The device believes that it has all messages up to this stanza id.
     pub last_id: Option<String>,
     has_caught_up: bool,
@@ -46,7 +44,6 @@ impl ClientState {
             not_before: Duration::ZERO,
             open: BTreeMap::new(),
             unacknowledged: VecDeque::new(),
-            has_features: false,
             last_id,
             has_caught_up: false,
             audited: Vec::new(),
@@ -123,9 +120,6 @@ impl ClientState {
         {
             return self.take_answer(send, stanza);
         }
-        if request == Some(&Request::Carbons) && error.starts_with("cancel") {
-            self.duties.pop_front();
-        }
         self.open.remove(send);
         if self.duty.take_if(|duty| duty == send).is_some() {
             self.not_before = now + RETRY_AFTER;
@@ -141,7 +135,6 @@ impl ClientState {
         let is_complete = answer.child("fin", ns::MAM).is_some_and(|fin| fin.attribute("complete") == Some("true"));
         match request {
             Request::Carbons => {
-                self.has_features = true;
                 self.duties.push_back(Request::CatchUp { after: self.last_id.clone() });
                 self.duties.extend(wishes::reads(&self.account));
             }

@@ -37,8 +37,6 @@ pub(super) struct Device {
     next_wish: Instant,
     /// When the device last saw a phase with faults.
     troubled: Instant,
-    /// The phase in which the session began.
-    bound_in: Phase,
     /// Whether it goes offline after the last fault, so that the others must be told. One phone and one desk do.
     vanishes: bool,
     has_arrived: bool,
@@ -78,7 +76,6 @@ impl Device {
             sent: 0,
             next_wish: Instant::now(),
             troubled: Instant::now(),
-            bound_in: Phase::Setting,
             has_arrived: false,
             is_auditing: false,
             memory: Memory::default(),
@@ -119,7 +116,7 @@ impl Device {
         let login = Login { jid: &jid, life: self.logins + 1, resumes: self.resource == PHONE };
         for (node, address) in around.doors.beginning_with(self.node) {
             if let Ok(session) = Session::open((node, &address), &login, (&[], Vec::new()), &around.recorder).await {
-                (self.logins, self.bound_in, self.is_auditing) = (login.life, around.phase(), false);
+                (self.logins, self.is_auditing) = (login.life, false);
                 return (around.deletion_of(self.name) == deletion).then_some(session);
             }
         }
@@ -168,16 +165,7 @@ impl Device {
 
     async fn follow_phase(&mut self, talk: &mut Conversation<'_>) -> Result<(), End> {
         let (phase, is_phone) = (self.around.phase(), self.resource == PHONE);
-        // The feature level may have risen. Desks find that out first, so that old and new sessions write to each other.
-        let renewal = if is_phone { Phase::Looking } else { Phase::Liveness };
-        if !talk.state.has_features && self.bound_in < renewal && renewal <= phase {
-            return Err(End::LogOut);
-        }
-        if phase < Phase::Liveness
-            && is_phone
-            && talk.state.has_features
-            && !std::mem::replace(&mut self.memory.is_introduced, true)
-        {
+        if phase < Phase::Liveness && is_phone && !std::mem::replace(&mut self.memory.is_introduced, true) {
             for request in wishes::introductions(self.name) {
                 talk.ask(self.next_send(), request).await;
             }
@@ -205,15 +193,14 @@ impl Device {
             0..2 => return Err(End::LogOut),
             2 => return Err(End::Lost("abandoned".to_owned())),
             3..7 if is_phone => return Err(End::Broken("broken off".to_owned())),
-            _ if talk.state.has_features => wishes::any(self.name, &send, is_phone, &mut self.dice),
-            _ => wishes::message(self.name, &mut self.dice),
+            _ => wishes::any(self.name, &send, is_phone, &mut self.dice),
         };
         talk.ask(send, request).await;
         Ok(())
     }
 
     fn audit(&mut self, talk: &mut Conversation<'_>) -> Result<(), End> {
-        if !talk.state.has_features || std::mem::replace(&mut self.is_auditing, true) {
+        if std::mem::replace(&mut self.is_auditing, true) {
             return Err(End::Audited);
         }
         talk.state.duties.extend(wishes::reads(&bare(self.name)).into_iter().chain([Request::Audit { after: None }]));

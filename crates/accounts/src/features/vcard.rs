@@ -90,8 +90,8 @@ impl AccountData {
     }
 }
 
-/// Validates the vCard (XEP-0054 §3.2) of a session from before feature level 10, and returns it with its photo. `None` means that
-/// the vCard is empty, and the stored one must be removed.
+/// Validates the vCard (XEP-0054 §3.2) of a session without the account features, and returns it with its photo. `None` means
+/// that the vCard is empty, and the stored one must be removed.
 pub fn validate(set: &AccountIq) -> Result<Option<Fragment>, StanzaError> {
     if !set.is_from_owner() {
         return Err(StanzaError::new(Condition::Forbidden).text("only the account itself may change its vCard"));

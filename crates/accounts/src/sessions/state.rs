@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use conclave_xmpp::delay::delay;
 use conclave_xmpp::urgency::Urgency;
 use conclave_xmpp::{BareJid, Encoded, Jid, Timestamp};
 
@@ -74,6 +75,12 @@ impl BoundSession {
     /// See [`SessionState::is_orphaned`].
     pub fn is_orphaned(&self) -> bool {
         self.is(|state| state.is_orphaned)
+    }
+
+    /// The session's presence for somebody who has missed it; `None` if the session is unavailable, or has no state.
+    pub(crate) fn last_presence(&self) -> Option<Encoded> {
+        let (stanza, time) = self.state.as_ref()?.presence.as_ref()?;
+        Some(stanza.with_child(&delay(self.session.jid.domain(), *time)))
     }
 
     pub(crate) fn has_directed_presence(&self, receiver: &BareJid) -> bool {

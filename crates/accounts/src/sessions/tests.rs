@@ -188,53 +188,6 @@ fn a_session_gets_its_own_unavailable_presence_and_a_replaced_one_reaches_nobody
     assert_eq!(receivers(&session("ada@h/phone", 1), "ada@h", &stanza("presence", None)), "");
 }
 
-#[test]
-fn the_server_announces_each_change_of_availability_that_no_client_does() {
-    let (phone, attachment) = (session("ada@h/phone", 2), Attachment(2));
-    let bound = |id, priority| SessionChange::Bound { session: session("ada@h/phone", id), attachment, priority, replaces: None };
-    let (unbound, ended) = (SessionChange::Unbound { session: phone.clone() }, SessionChange::Ended { attachment });
-    let resumable = SessionChange::Resumable { session: phone.clone(), moves: 0, revision: 1 };
-    let cases = [
-        ("ends", vec![unbound.clone()]),
-        ("is replaced", vec![bound(4, None)]),
-        ("loses its node", vec![ended.clone()]),
-        ("may be resumed", vec![resumable.clone(), ended.clone()]),
-        ("is not resumed", vec![resumable, ended.clone(), unbound.clone()]),
-        ("is bound again", vec![ended, bound(2, Some(-1))]),
-        ("has said so", vec![SessionChange::Priority { session: phone, priority: None }, unbound]),
-    ];
-    let mut text = String::new();
-    for (name, changes) in cases {
-        let mut sessions = desk_phone_and_mute();
-        text += &format!("{name}\n");
-        for change in changes {
-            let before = sessions.clone();
-            sessions.apply(&change);
-            for unannounced in sessions.unannounced(&before, &change) {
-                assert_eq!(before.announcement(&unannounced), None, "{name}: it is dropped if the change is undone");
-                let (to, presence) = sessions.announcement(&unannounced).unwrap();
-                text += &format!("  {}: {presence:?}\n", resources(&to));
-            }
-        }
-    }
-    expect![[r#"
-        ends
-          desk: <presence to='TO' from='ada@h/phone' type='unavailable'/>
-        is replaced
-          desk: <presence to='TO' from='ada@h/phone' type='unavailable'/>
-        loses its node
-          desk: <presence to='TO' from='ada@h/phone' type='unavailable'/>
-        may be resumed
-        is not resumed
-          desk: <presence to='TO' from='ada@h/phone' type='unavailable'/>
-        is bound again
-          desk: <presence to='TO' from='ada@h/phone' type='unavailable'/>
-          desk: <presence to='TO' from='ada@h/phone'><priority>-1</priority></presence>
-        has said so
-    "#]]
-    .assert_eq(&text);
-}
-
 /// Rooms have other logs. They tell by the ids which of two sessions came later.
 #[test]
 fn whoever_takes_a_resource_over_has_a_higher_id() {

@@ -13,7 +13,7 @@ use conclave_accounts::features::wipes::Undelivered;
 use conclave_accounts::files::{FileAction, FileId};
 use conclave_accounts::{AccountIq, Envelope, RemoteStanza, SessionRequest};
 use conclave_muc::{RequestBody, RoomQuery};
-use conclave_xmpp::{BareJid, Element, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza, ns};
+use conclave_xmpp::{BareJid, Element, FullJid, Jid, Presence, PresenceKind, Session, Stanza, ns};
 
 use super::room_list::WhichRooms;
 use super::teams::TeamQuery;
@@ -73,15 +73,11 @@ pub enum RequestKind {
     /// An administrator ends these sessions. Their clients may log in again. The request is not logged, so a session may survive
     /// if its node is unreachable.
     EndSessions(Vec<Session>),
-    /// A vCard IQ of a session without the account features, or the query that begins a list of conversations. The node gets the
-    /// reply. Since feature level 8.
+    /// The query that begins a list of conversations. The node gets the reply. The previous release also sends the vCard IQs of
+    /// a session without the account features.
     AccountIq(Box<AccountIq>),
-    /// Reads an account's vCard. From feature level 8 on, it serves only queries that are addressed to a room occupant; other
-    /// queries use [`RequestKind::AccountIq`]. At levels 4 to 7 it serves all vCard queries.
+    /// Reads an account's vCard, for a query that is addressed to a room occupant.
     VCardOf(BareJid),
-    /// Replaces the vCard of the session's account; `None` deletes it. The sending node has validated the vCard. Used only at
-    /// feature levels 4 to 7.
-    SetVCard(Option<Fragment>),
     /// Reads or replaces the FAST tokens of a client that logs in. Since feature level 12.
     FastTokens(Box<TokenRequest>),
     /// Moves the session to the requesting node. Since feature level 5.
@@ -211,7 +207,6 @@ impl RequestKind {
             | RequestKind::Sessions(_)
             | RequestKind::AccountIq(_)
             | RequestKind::VCardOf(_)
-            | RequestKind::SetVCard(_)
             | RequestKind::FastTokens(_)
             | RequestKind::Resume(_)
             | RequestKind::File(..)

@@ -232,7 +232,7 @@ impl Parts {
 
 /// Builds the frame for unlogged output. It goes to the room's current occupants, who may have changed while the output waited
 /// for its barrier.
-pub(super) fn soft_frame(shard: &Shard, unlogged: Unlogged) -> Frame {
+fn soft_frame(shard: &Shard, unlogged: Unlogged) -> Frame {
     let mut frame = Frame::default();
     if let Some((room, effects)) = unlogged.room {
         let seats = shard.seating.get(&room);

@@ -90,9 +90,6 @@ impl Parts {
             RequestKind::Import(request) => self.accounts.import_account(home, request, asking, context),
             RequestKind::ImportMessages(request) => self.accounts.import_messages(home, request, asking, context),
             RequestKind::PurgeUndelivered(purged) => self.accounts.purge_undelivered(home, purged, asking, context),
-            RequestKind::SetVCard(vcard) => {
-                self.accounts.set_vcard(home, &request.session.jid.to_bare(), vcard.clone(), asking, context)
-            }
             RequestKind::AccountStanza(stanza) => match slot_request(&request.session.jid, stanza, &context.service) {
                 Some(iq) => self.accounts.ask_slot(home, iq, asking, context),
                 None => self.accounts.ask_accounts(home, stanza, asking, context),

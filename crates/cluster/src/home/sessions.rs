@@ -4,7 +4,6 @@ mod bindings;
 mod bounces;
 mod detached_sessions;
 mod lives;
-mod presences;
 pub(super) mod resumption;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -16,16 +15,13 @@ use super::accounts::Accounts;
 use super::context::{Commit, HomeContext};
 use super::deadlines::NEXT_TICK;
 use crate::incarnation::Incarnation;
-use crate::shard::Shard;
 use crate::shard::entry::ShardChange;
 use crate::shard::repeats::Holder;
 use detached_sessions::DetachedSession;
-use presences::Presences;
 
 /// What a home knows about sessions and their nodes beyond the log.
 #[derive(Debug, Default)]
 pub(super) struct Sessions {
-    presences: Presences,
     /// Bound sessions of nodes that have stopped or were declared dead. They are ordered by the start of their grace period.
     detached_sessions: VecDeque<DetachedSession>,
     /// The new holder of each session that an uncommitted entry moves to another node, by session id.
@@ -45,10 +41,6 @@ pub(super) struct Sessions {
 }
 
 impl Sessions {
-    pub fn new(shard: &Shard) -> Sessions {
-        Sessions { presences: Presences::of(shard), ..Sessions::default() }
-    }
-
     /// Starts the grace period of the sessions that are already detached. `time` is that of the `Activate` entry.
     pub fn activated(&mut self, home: &mut HomeContext, time: Timestamp, now: u64) {
         self.served_since = time;
@@ -75,24 +67,13 @@ impl Sessions {
     }
 
     pub fn tick(&mut self, home: &mut HomeContext, accounts: &mut Accounts, now: u64) {
-        self.announce_availability(home);
         self.end_detached_sessions(home, accounts, now);
     }
 
     /// When a tick next has work for this part. The pattern names each field, so that a new timer cannot be forgotten here.
     pub fn next_deadline(&self) -> Option<ClockTime> {
-        let Sessions {
-            presences,
-            detached_sessions,
-            moving: _,
-            ending: _,
-            last_heard: _,
-            losing: _,
-            restarts: _,
-            served_since: _,
-        } = self;
+        let Sessions { detached_sessions, moving: _, ending: _, last_heard: _, losing: _, restarts: _, served_since: _ } = self;
 
-        let is_idle = presences.is_empty() && detached_sessions.is_empty();
-        (!is_idle).then_some(NEXT_TICK)
+        (!detached_sessions.is_empty()).then_some(NEXT_TICK)
     }
 }

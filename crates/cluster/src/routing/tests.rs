@@ -17,9 +17,7 @@ type Row = (&'static str, &'static str, &'static str, &'static str);
 /// The sender is ann@host/desk, a service admin.
 const ROWS: &[Row] = &[
     // vCards
-    ("iq set", "", VCARD, "account ann@host"),
-    ("iq get", "bob@host", VCARD, "account bob@host"),
-    ("iq set", "bob@host", VCARD, "reply forbidden"),
+    ("iq set", "", VCARD, "reply service-unavailable"),
     ("iq get", "bob@host/desk", VCARD, "user bob@host/desk"),
     ("iq get", "host", VCARD, "reply service-unavailable"),
     ("iq get", "hall@rooms", VCARD, "room hall@rooms"),
@@ -36,7 +34,6 @@ const ROWS: &[Row] = &[
     ("message", "ann@host", "", "user ann@host"),
     ("presence", "bob@host", "", "user bob@host"),
     ("iq get", "ann@host/phone", PING, "user ann@host/phone"),
-    ("iq get", "bob@host", ITEMS, "reply disco#items"),
     ("iq get", "bob@host", INFO, "user bob@host"),
     // Rooms and their service
     ("message groupchat", "hall@rooms", "", "room hall@rooms"),
@@ -155,7 +152,6 @@ fn describe(destination: Destination) -> String {
         Destination::Reply(Some(reply)) => format!("reply {}", String::from_utf8(reply.for_receiver("ann@host/desk")).unwrap()),
         Destination::Room(room, _) => format!("room {room}"),
         Destination::User(to, _) => format!("user {to}"),
-        Destination::Account(AccountIq { account, .. }) => format!("account {account}"),
         Destination::Accounts(account, _) => format!("home of {account}"),
         Destination::Registration(request, _) => format!("{request:?}"),
         Destination::ExternalServices(_) => "external services".to_owned(),

@@ -20,15 +20,25 @@ fn card(name: &str) -> Option<Fragment> {
     Some(Fragment::from_stored(&format!("<vCard xmlns='vcard-temp'><FN>{name}</FN></vCard>")))
 }
 
-/// An IQ with these attributes to Ann's account.
-fn to_ann(sender: &str, attributes: &str, fields: &str) -> RequestKind {
+/// An IQ with these attributes to an account.
+fn to_account(account: BareJid, sender: &str, attributes: &str, fields: &str) -> RequestKind {
     let text = format!("<iq id='v' {attributes}><vCard xmlns='vcard-temp'>{fields}</vCard></iq>");
     let Ok(Stanza::Iq(iq)) = Stanza::from_text(text.as_bytes()) else { panic!("{text}") };
-    RequestKind::AccountIq(Box::new(AccountIq { account: ann(), sender: session(sender).jid, iq }))
+    RequestKind::AccountIq(Box::new(AccountIq { account, sender: session(sender).jid, iq }))
 }
 
-fn set(bench: &mut Bench, who: &str, vcard: Option<Fragment>) {
-    bench.put(who, RequestKind::SetVCard(vcard));
+fn to_ann(sender: &str, attributes: &str, fields: &str) -> RequestKind {
+    to_account(ann(), sender, attributes, fields)
+}
+
+/// Replaces the sender's vCard. Without a name, it removes the vCard.
+fn setting(who: &str, name: Option<&str>) -> RequestKind {
+    let fields = name.map(|name| format!("<FN>{name}</FN>")).unwrap_or_default();
+    to_account(session(who).jid.to_bare(), who, "type='set'", &fields)
+}
+
+fn set(bench: &mut Bench, who: &str, name: Option<&str>) {
+    bench.put(who, setting(who, name));
     bench.commit_all();
 }
 
@@ -70,7 +80,7 @@ fn the_home_replies_from_the_address_that_was_asked() {
 #[test]
 fn a_full_disk_admits_only_the_removal_of_a_vcard() {
     let mut bench = Bench::new();
-    set(&mut bench, "ann", card("Ann"));
+    set(&mut bench, "ann", Some("Ann"));
     bench.context.disk_full = true;
     bench.put("ann", to_ann("ann", "type='set'", ""));
     bench.commit_all();
@@ -81,8 +91,8 @@ fn a_full_disk_admits_only_the_removal_of_a_vcard() {
 #[test]
 fn checkpoints_and_snapshots_have_the_same_vcards() {
     let (mut bench, mut store) = (Bench::new(), BTreeMap::new());
-    for (who, vcard) in [("ann", card("A")), ("bob", card("B")), ("ann", card("Ann")), ("bob", None)] {
-        set(&mut bench, who, vcard);
+    for (who, name) in [("ann", Some("A")), ("bob", Some("B")), ("ann", Some("Ann")), ("bob", None)] {
+        set(&mut bench, who, name);
         let changes = bench.replica.changes();
         assert_eq!(changes.iter().filter(|(key, _)| key.starts_with(b"vcard/")).count(), 1);
         store.extend(changes);
@@ -106,22 +116,21 @@ fn neither_a_late_repeat_nor_the_same_vcard_is_logged() {
         generation: 0,
         number: 5,
         floor: 4,
-        kind: RequestKind::SetVCard(card("new")),
+        kind: setting("ann", Some("new")),
     });
     bench.commit_all();
-    assert_eq!(verdict(&mut bench, "ann", 4, RequestKind::SetVCard(card("old"))), Verdict::Declined);
-    assert_eq!(verdict(&mut bench, "ann", 6, RequestKind::SetVCard(card("new"))), Verdict::Done);
+    assert_eq!(verdict(&mut bench, "ann", 4, setting("ann", Some("old"))), Verdict::Declined);
+    assert_eq!(verdict(&mut bench, "ann", 6, setting("ann", Some("new"))), Verdict::Done);
 }
 
 #[test]
 fn a_deleted_account_loses_its_vcard_before_its_name_is_free() {
     let (mut bench, mut out) = (Bench::new(), Vec::new());
-    set(&mut bench, "ann", card("Ann"));
+    set(&mut bench, "ann", Some("Ann"));
     bench.delete(ann(), 1);
     bench.replica.tick(1000, Timestamp(2_000_000), &mut out);
     assert!(bench.sort(out).is_empty());
     assert_eq!(bench.commit_all(), ["cleared: ann@h"]);
-    assert_eq!(verdict(&mut bench, "ann", 9, RequestKind::SetVCard(card("Back"))), Verdict::Declined);
     assert_eq!(verdict(&mut bench, "ann", 10, to_ann("ann", "type='set'", "<FN>Back</FN>")), Verdict::Declined);
     assert_eq!(verdict(&mut bench, "bob", 1, RequestKind::VCardOf(ann())), Verdict::VCard(None));
 }

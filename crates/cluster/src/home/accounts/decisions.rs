@@ -291,7 +291,10 @@ impl Accounts {
 
     /// Proposes a change of sessions or account data. Returns false if the entry is too long and was not proposed.
     pub fn change_sessions(&mut self, home: &mut HomeContext, origin: Option<Origin>, change: SessionChange) -> bool {
-        if home.speculative_accounts().ended_by(&change).is_some_and(|leaving| leaving.state.is_some()) {
+        // A session from before feature level 10 has no state, but the account's other sessions may have seen it.
+        let sessions = home.speculative_accounts();
+        let has_state = |account: BareJid| sessions.of(&account).any(|bound| bound.state.is_some());
+        if sessions.ended_by(&change).is_some_and(|leaving| has_state(leaving.session.jid.to_bare())) {
             let mut decision = self.decision(home, false);
             decision.change_binding(change, None);
             return self.log_decision(home, decision, origin);

@@ -104,7 +104,7 @@ impl Accounts {
                 home.refuse(room, stanza, asking, &error);
             }
             RequestKind::AccountStanza(stanza) => home.answer_user(stanza.error_reply(&deleted()), asking),
-            RequestKind::AccountIq(_) | RequestKind::SetVCard(_) => home.tell(asking, Verdict::Declined),
+            RequestKind::AccountIq(_) => home.tell(asking, Verdict::Declined),
             _ => home.done(asking),
         }
         true

@@ -12,8 +12,8 @@ use crate::home::context::HomeContext;
 use crate::shard::entry::ShardChange;
 
 impl Accounts {
-    /// Decides a message that has not passed the outbox: one from a room, an announcement, a bounce, or one from a session of an
-    /// earlier feature level.
+    /// Decides a message that has not passed the outbox: one from a room, an announcement, a bounce, or one from a session
+    /// without the account features.
     fn receive_message(&mut self, home: &mut HomeContext, to: &Jid, stanza: &Stanza, asking: Asking<'_>) {
         let sender = &asking.request.session.jid;
         let is_user = sender.domain() == to.domain() && sender.local().is_some();

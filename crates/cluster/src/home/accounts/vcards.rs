@@ -1,8 +1,9 @@
-//! The vCard requests of sessions from before feature level 10.
+//! The IQs whose replies go to the requester's node. Only the previous release sends a `set`: the vCard of a session that was bound
+//! before feature level 10.
 
 use conclave_accounts::{AccountIq, SessionChange, vcard};
 use conclave_muc::Context;
-use conclave_xmpp::{BareJid, Feature, Fragment, Stanza, ns};
+use conclave_xmpp::{BareJid, Fragment, Stanza, ns};
 
 use super::Accounts;
 use super::queries::Query;
@@ -28,7 +29,7 @@ impl Accounts {
         home.tell(asking, reply.map_or(Verdict::Unreadable, Verdict::AccountReply));
     }
 
-    pub fn set_vcard(
+    fn set_vcard(
         &mut self,
         home: &mut HomeContext,
         account: &BareJid,
@@ -46,8 +47,7 @@ impl Accounts {
             return home.done(asking);
         }
 
-        let may_log = home.has(Feature::AccountVCards) && !home.is_overtaken(asking.request);
-        if !may_log {
+        if home.is_overtaken(asking.request) {
             return home.tell(asking, Verdict::Declined);
         }
 

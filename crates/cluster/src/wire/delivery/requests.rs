@@ -2,11 +2,9 @@
 
 use conclave_accounts::features::remote_rooms::Gap;
 use conclave_accounts::{BindOptions, RemoteStanza, SessionRequest};
-use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza, Timestamp};
+use conclave_xmpp::{Attachment, BareJid, FullJid, Jid, Presence, PresenceKind, Session, Stanza, Timestamp};
 
-use super::{
-    Decoded, accounts, card, decode_shard, full_jid, listings, message_imports, proto, read_session, session, stanza, teams,
-};
+use super::{Decoded, accounts, decode_shard, full_jid, listings, message_imports, proto, read_session, session, stanza, teams};
 use crate::delivery::request::{HitsRequest, Request, RequestKind, Resume, Search, UnreadRequest, WhichSessions};
 use crate::delivery::room_list::WhichRooms;
 use crate::wire::sessions::to_priority;
@@ -82,7 +80,6 @@ pub(super) fn encode_request(request: &Request) -> proto::Request {
         }),
         RequestKind::VCardOf(account) => To::VcardOf(account.to_string()),
         RequestKind::FastTokens(request) => To::FastTokens(account_steps::fast_tokens::encode_request(request)),
-        RequestKind::SetVCard(vcard) => To::SetVcard(card(vcard.as_ref())),
         RequestKind::RoomPage(query) => To::RoomPage(listings::encode_query(query)),
         // No edge sends `Unreadable`; only the decoder produces it. The value here is just a placeholder.
         RequestKind::Unreadable => To::User(Default::default()),
@@ -198,7 +195,6 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
             is_refusal: gap.is_refusal,
         }),
         From::VcardOf(account) => RequestKind::VCardOf(BareJid::from_stored(&account)),
-        From::SetVcard(card) => RequestKind::SetVCard(card.xml.as_deref().map(Fragment::from_stored)),
         From::FastTokens(request) => RequestKind::FastTokens(account_steps::fast_tokens::decode_request(request)?),
         From::RoomPage(query) => RequestKind::RoomPage(listings::decode_query(query)?),
         From::Rooms(room) => RequestKind::DescribeRooms((!room.is_empty()).then(|| BareJid::from_stored(&room))),

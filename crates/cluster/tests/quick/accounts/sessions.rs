@@ -98,7 +98,7 @@ fn a_session_of_level_9_talks_with_new_ones_and_keeps_its_features() {
     let mut world = friends();
     world.ask("ann/1", &carbons("enable"));
     world.bind("ann/2", None);
-    has(&world.ask("ann/2", "<presence/>"), "from='ann@o/1'");
+    world.ask("ann/2", "<presence/>");
     has(&world.read("ann/1"), "from='ann@o/2'");
     lacks(&world.ask("ann/2", ROSTER), "<item");
     has(&world.ask("ann/2", &carbons("enable")), "<service-unavailable");
@@ -110,7 +110,7 @@ fn a_session_of_level_9_talks_with_new_ones_and_keeps_its_features() {
     assert_eq!(["bob/2", "ann/1", "ann/2"].map(|who| bodies(&world.read(who)).concat()), ["1", "2", "2"]);
     assert_eq!(["ann", "bob"].map(|name| world.archived(name).concat()), ["2", "12"]);
 
-    world.kill(2);
+    world.log_out("ann/2");
     has(&world.read("ann/1"), "from='ann@o/2' type='unavailable'");
     lacks(&world.read("bob/1"), "<presence to='bob@o' from='ann@o/2'");
 }

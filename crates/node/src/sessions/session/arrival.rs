@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 
 use conclave_cluster::delivery::answer::{BoundAt, Verdict};
 use conclave_cluster::delivery::request::{RequestKind, WhichSessions};
+use conclave_cluster::gateway;
 use conclave_cluster::journal::adoption::Adopted;
 use conclave_cluster::journal::arrival::{ARRIVING_MAX, MoveDriver, MoveOutput};
 pub use conclave_cluster::journal::fetch::NotResumed;
@@ -109,6 +110,10 @@ pub(crate) async fn arrive_from(
     client: Option<&Claim>,
     shutdown: &CancellationToken,
 ) -> Result<Arrived, NotResumed> {
+    if lacks_account_features(&snapshot.header) {
+        return Err(NotResumed::Lost);
+    }
+
     let account = wanted.session.jid.to_bare();
     let (driver, pause) = MoveDriver::new(&snapshot, wanted.has, hub.shard_of(&account), ticks::wall_clock())?;
     if !pause.is_zero() {
@@ -131,6 +136,13 @@ pub(crate) async fn arrive_from(
     let arrived = Arrived { session, acks: Arc::new(AckCounter::of(handled)), seconds: header.seconds };
     move_here(hub, driver, &handle, &arrived.acks, client).await?;
     Ok(arrived)
+}
+
+/// Whether the previous release has bound an account's session below feature level 10. This version has no routes for such a
+/// session, so its client must log in again.
+fn lacks_account_features(header: &SnapshotHeader) -> bool {
+    let has_account = header.generation != gateway::GENERATION && !header.jid.has_guest_name();
+    has_account && !header.has_account_features
 }
 
 async fn move_here(

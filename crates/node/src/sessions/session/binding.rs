@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use conclave_accounts::{BindOptions, SessionRequest};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
+use conclave_xmpp::BareJid;
 use conclave_xmpp::stream::Installation;
-use conclave_xmpp::{BareJid, Feature};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
@@ -32,10 +32,8 @@ pub(super) async fn bind(hub: &Hub, handle: &Arc<SessionHandle>, options: BindOp
     let before = hub.rebindings.0.load(Ordering::SeqCst);
     handle.standing().asked = true;
     let has_account = !handle.is_of_gateway() && !hub.service().is_guest(&session.jid);
-    // A session keeps the features of the level at which it was bound. Otherwise a stanza that the client resends after a
-    // resumption could take a second route, and arrive twice.
-    let options = (hub.service().has(Feature::AccountData) && has_account).then_some(options);
-    handle.set_account_features(options.is_some());
+    let options = has_account.then_some(options);
+    handle.set_account_features(has_account);
     // The attachment is a placeholder, which the home fills in.
     let ask = RequestKind::Session(SessionRequest::Bind { session, attachment: Default::default(), options });
     // Acquiring cannot fail, because the semaphore is never closed.

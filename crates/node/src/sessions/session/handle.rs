@@ -156,7 +156,7 @@ impl SessionHandle {
         }
     }
 
-    /// Whether the session was bound with the account features of level 10.
+    /// Whether the session was bound with the features of an account. Those of guests and of the gateway lack them.
     pub fn has_account_features(&self) -> bool {
         self.has_account_features.load(Ordering::Relaxed)
     }
