@@ -6,7 +6,7 @@ use conclave_accounts::fast::TokenSlots;
 use conclave_accounts::features::export::ExportPage;
 use conclave_accounts::features::import::messages::ImportProgress;
 use conclave_accounts::files::FileRecord;
-use conclave_muc::{BackendSettings, Letter, Listing, RoomPage};
+use conclave_muc::{BackendSettings, Letter, RoomPage};
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, Session, Timestamp};
 
@@ -61,8 +61,6 @@ pub enum Verdict {
     Replaced,
     /// The home cannot decode the request.
     Unreadable,
-    /// The public rooms of the shard.
-    Listings(Vec<Listing>),
     /// A page of the public rooms of the shard.
     RoomPage(RoomPage),
     /// Descriptions for administrators: of the requested room, or of all rooms of the shard.

@@ -58,8 +58,6 @@ pub enum RequestKind {
     EdgeEnds,
     /// A request that this version cannot decode.
     Unreadable,
-    /// Lists all public rooms. Used in place of [`RequestKind::RoomPage`] below feature level 4.
-    LegacyRoomList,
     /// Lists one page of the public rooms. Since feature level 4.
     RoomPage(RoomQuery),
     /// Describes one room, or all rooms if `None`, for administrators.
@@ -171,8 +169,6 @@ pub enum Search {
     Of(BareJid),
     /// Finds the empty rooms that have been unused for the given number of days.
     IdleFor(u32),
-    /// Finds the rooms that the given account has created. Only older nodes ask this, since feature level 7.
-    CreatedBy(BareJid),
     /// Finds the rooms in which a request to join waits. Since feature level 22.
     WithJoinRequests,
 }
@@ -199,7 +195,6 @@ impl RequestKind {
             | RequestKind::Session(_)
             | RequestKind::EdgeEnds
             | RequestKind::Unreadable
-            | RequestKind::LegacyRoomList
             | RequestKind::RoomPage(_)
             | RequestKind::DescribeRooms(_)
             | RequestKind::DescribeRoomPage(_)

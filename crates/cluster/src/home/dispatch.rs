@@ -126,7 +126,6 @@ impl Parts {
                 self.sessions.edge_ends(home, asking);
             }
             RequestKind::Unreadable => home.tell(asking, Verdict::Unreadable),
-            RequestKind::LegacyRoomList => home.tell(asking, Verdict::Listings(home.shard.listings())),
             RequestKind::RoomPage(query) => home.tell(asking, Verdict::RoomPage(home.shard.room_page(query))),
             RequestKind::DescribeRooms(one) => {
                 home.tell(asking, Verdict::Rooms(home.shard.room_lines_at(one.as_ref(), context.now)))

@@ -32,7 +32,7 @@ pub enum ActorKind {
 impl From<&Actor> for ActorKind {
     fn from(actor: &Actor) -> ActorKind {
         match actor {
-            Actor::Admin(_) | Actor::User(_) => ActorKind::Admin,
+            Actor::Admin(_) => ActorKind::Admin,
             Actor::Socket => ActorKind::Command,
             Actor::Token(_) => ActorKind::Token,
         }

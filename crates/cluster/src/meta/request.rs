@@ -63,7 +63,7 @@ pub enum MetaRequest {
         /// The node's zone and machine.
         location: Location,
     },
-    /// Records the location of a node that has registered at a feature level without zones.
+    /// Records the location of a node whose registration lacked it. Only 0.22.0 sends this, right after a raise from below level 14.
     Locate {
         /// The id of the node.
         node: u32,

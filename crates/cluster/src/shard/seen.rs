@@ -4,7 +4,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use conclave_accounts::sessions::BoundSession;
-use conclave_muc::{ClockGaps, Listing, Room, RoomPage, RoomQuery};
+use conclave_muc::{ClockGaps, Room, RoomPage, RoomQuery};
 use conclave_xmpp::{BareJid, FullJid, Jid, Nick, Timestamp};
 
 use super::Shard;
@@ -13,11 +13,6 @@ use crate::delivery::request::{Search, WhichSessions};
 use crate::delivery::room_list::WhichRooms;
 
 impl Shard {
-    /// Lists the shard's public rooms, sorted by JID (XEP-0045 §6.3).
-    pub fn listings(&self) -> Vec<Listing> {
-        self.rooms.values().filter_map(Room::listing).collect()
-    }
-
     /// Returns one page of the public rooms that match `query`.
     pub fn room_page(&self, query: &RoomQuery) -> RoomPage {
         let mut page = self.directory.page(query);
@@ -56,7 +51,6 @@ impl Shard {
                 let affiliation = standing.affiliation.as_str().to_owned();
                 Some(FoundRoom { affiliation, nicks, ..FoundRoom::new(room.jid()) })
             }
-            Search::CreatedBy(account) => room.is_created_by(account).then(|| FoundRoom::new(room.jid())),
             Search::WithJoinRequests => room.has_waiting_requests().then(|| FoundRoom::new(room.jid())),
             Search::IdleFor(days) => {
                 Some(FoundRoom { used: Some(room.idle_for(*days, now, gaps)?), ..FoundRoom::new(room.jid()) })

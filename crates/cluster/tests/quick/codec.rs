@@ -111,7 +111,6 @@ fn room_query(place: PageAnchor) -> RoomQuery {
     }
 }
 
-/// A home from before level 4 knows only addresses and names.
 #[test]
 fn public_rooms_are_read_as_the_home_told_them() {
     let details = ListingDetails {
@@ -122,10 +121,9 @@ fn public_rooms_are_read_as_the_home_told_them() {
         non_anonymous: true,
         site_only: None,
     };
-    let old = Listing { jid: bare("a@c"), name: "A".into(), details: None };
-    let rooms = vec![old.clone(), Listing { details: Some(details), ..old }];
-    let page = RoomPage { rooms: rooms.iter().cloned().map(Into::into).collect(), index: 3, count: 8 };
-    for verdict in [Verdict::Listings(rooms), Verdict::RoomPage(page), Verdict::Hits("<message/><iq/>".into())] {
+    let room = Listing { jid: bare("a@c"), name: "A".into(), details: Some(details) };
+    let page = RoomPage { rooms: vec![room.into()], index: 3, count: 8 };
+    for verdict in [Verdict::RoomPage(page), Verdict::Hits("<message/><iq/>".into())] {
         let answers = vec![Answer { session: 7, number: 1, verdict }];
         let frame = EncodedFrame { answers, ..EncodedFrame::default() };
         let said = ToEdge::Frame { previous: 0, frame: SharedFrame::new(frame) };
@@ -139,7 +137,6 @@ fn a_request_to_all_shards_survives_its_encoding() {
     let of = |of: &str| Some(Jid::parse(of).unwrap());
     for kind in [
         RequestKind::EdgeEnds,
-        RequestKind::LegacyRoomList,
         RequestKind::RoomPage(room_query(PageAnchor::Index(7))),
         RequestKind::RoomPage(room_query(PageAnchor::After("a@c".into()))),
         RequestKind::RoomPage(RoomQuery { order: RoomOrder::Address, ..room_query(PageAnchor::Before("b@c".into())) }),
@@ -152,7 +149,6 @@ fn a_request_to_all_shards_survives_its_encoding() {
         RequestKind::Search(Search::Of(bare("a@h"))),
         RequestKind::Search(Search::IdleFor(30)),
         RequestKind::Hits(Box::new(HitsRequest { room: bare("r@c"), words: "tea".into(), before: Some("7".into()), max: 20 })),
-        RequestKind::Search(Search::CreatedBy(bare("a@h"))),
         RequestKind::Sessions(WhichSessions { of: None, after: None, max: 1 }),
         RequestKind::Sessions(WhichSessions { of: of("a@h"), after: FullJid::parse("a@h/1").ok(), max: 200 }),
         RequestKind::EndSessions(vec![session.clone(), session.clone()]),

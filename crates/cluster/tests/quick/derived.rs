@@ -6,7 +6,7 @@ use std::sync::Arc;
 use conclave_cluster::Shard;
 use conclave_muc::{RoomOrder, RoomQuery, Service};
 use conclave_xmpp::result_set::{PageAnchor, PageRequest};
-use conclave_xmpp::{Element, Timestamp, ns};
+use conclave_xmpp::{BareJid, Element, Timestamp, ns};
 use proptest::prelude::*;
 
 use crate::bench::{Bench, HERE, admin, checkpoint, configure, item, join, open};
@@ -27,10 +27,11 @@ fn stanzas() -> impl Strategy<Value = Element> {
 }
 
 fn check_lists(shard: &Shard) {
+    let listings: Vec<_> = ROOMS.iter().filter_map(|jid| shard.room(&BareJid::from_stored(jid))?.listing()).collect();
     for order in [RoomOrder::Address, RoomOrder::Occupants] {
         for place in [PageAnchor::Index(1), PageAnchor::After("p@c".into()), PageAnchor::Last] {
             let query = RoomQuery { order, ..RoomQuery::all(PageRequest { place, max: 2 }) };
-            assert_eq!(shard.room_page(&query), query.page_of(shard.listings()));
+            assert_eq!(shard.room_page(&query), query.page_of(listings.clone()));
         }
     }
     assert_eq!(

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_cluster::meta::{FirstLogin, MetaRequest};
-use conclave_xmpp::Feature;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
@@ -52,20 +51,7 @@ impl FirstLogins {
 async fn serve(accounts: Arc<AccountStore>, mut queue: mpsc::Receiver<Waiting>) {
     let mut batch = Vec::new();
     while queue.recv_many(&mut batch, BATCH_MAX).await > 0 {
-        let batch = std::mem::take(&mut batch);
-        if accounts.meta().has(Feature::BatchedLogins) {
-            ask_together(&accounts, batch).await;
-        } else {
-            ask_singly(&accounts, batch).await;
-        }
-    }
-}
-
-async fn ask_singly(accounts: &AccountStore, batch: Vec<Waiting>) {
-    for Waiting { login, answer } in batch {
-        if !answer.is_closed() {
-            let _ = answer.send(accounts.ask(MetaRequest::Account(login.request())).await);
-        }
+        ask_together(&accounts, std::mem::take(&mut batch)).await;
     }
 }
 

@@ -14,17 +14,14 @@ impl AccountStore {
     /// Below feature level 22, each deletion is final and ends the files.
     pub async fn delete(&self, name: &str, options: DeleteOptions, actor: &Actor) -> Result<BareJid, AccountError> {
         let account = self.account(name)?;
-        let meta = self.meta();
 
-        let request = if meta.has(Feature::AccountTrash) {
+        let request = if self.meta().has(Feature::AccountTrash) {
             trash_request(&account, AccountTrashAction::Delete(options), actor)
         } else if *actor == Actor::Socket && self.has_admin_flag(&account) {
             // The source of an admin is never tokens, so meta needs no time.
             ConsoleRequest::Change(AccountRequest::Delete(account.clone())).into()
-        } else if meta.has(Feature::TokenDeletionTimes) {
-            MetaRequest::DeleteAccount { account: account.clone(), now: ticks::unix_seconds() }
         } else {
-            MetaRequest::Account(AccountRequest::Delete(account.clone()))
+            MetaRequest::DeleteAccount { account: account.clone(), now: ticks::unix_seconds() }
         };
 
         // This waits for no peer: a user who deletes the account must get the result before the session ends.

@@ -6,7 +6,6 @@ use std::time::Duration;
 use conclave_cluster::Incarnation;
 use conclave_cluster::meta::{FEATURE_LEVEL, Meta, MetaDone, MetaRefusal, MetaRequest, SITE_ONLY_ROOMS};
 use conclave_raft::PeerState;
-use conclave_xmpp::Feature;
 use tracing::{info, warn};
 
 use super::authority::Authority;
@@ -96,21 +95,6 @@ fn request(inner: &Inner) -> MetaRequest {
         feature_level: FEATURE_LEVEL,
         service,
         location: settings.location.clone(),
-    }
-}
-
-/// Tells meta this node's zone and machine when the feature level rises. At that level, the registration has them already.
-pub(super) async fn report_location(inner: Arc<Inner>) {
-    let location = &inner.settings.location;
-    if inner.meta.clone().wait_for(|meta| meta.has(Feature::Zones)).await.is_err() {
-        return;
-    }
-
-    while inner.meta().topology().nodes().get(&inner.node).is_some_and(|entry| entry.location != *location) {
-        if let Err(error) = ask(&inner, &MetaRequest::Locate { node: inner.node, location: location.clone() }, ASK_MAX).await {
-            info!(%error, "could not record this node's zone and machine in meta; retrying");
-        }
-        tokio::time::sleep(inner.settings.timing.look_again).await;
     }
 }
 

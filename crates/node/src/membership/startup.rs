@@ -265,7 +265,6 @@ async fn registered(inner: &Arc<Inner>, founding: Option<Founding>, waits: OnWai
     info!(name: "node_registered", "registered as incarnation {incarnation}");
     inner.me.send_replace(incarnation);
     inner.spawn(registration::stay_registered(inner.clone()));
-    inner.spawn(registration::report_location(inner.clone()));
     inner.spawn(replicas::follow(inner.clone()));
     inner.spawn(step_down::follow(inner.clone()));
     inner.spawn(audit::send_batches(inner.clone()));

@@ -27,7 +27,7 @@ use conclave_cluster::delivery::request::{Request, RequestKind, Search, WhichSes
 use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_cluster::edge::{Bounce, PATIENCE_MS};
 use conclave_muc::{RoomPage, RoomQuery, Service};
-use conclave_xmpp::{BareJid, Feature, FullJid, Jid, Session};
+use conclave_xmpp::{BareJid, FullJid, Jid, Session};
 use futures_util::future::join_all;
 use tokio::sync::{Mutex, mpsc, oneshot, watch};
 use tokio::time::timeout;
@@ -288,15 +288,11 @@ impl Hub {
     }
 
     async fn pages(&self, of_shard: &RoomQuery) -> Result<Vec<RoomPage>, Vec<u16>> {
-        // Without this feature, a home can only list all its rooms, so this node selects the page itself.
-        let has_pages = self.service().has(Feature::RoomPages);
-        let request = || if has_pages { RequestKind::RoomPage(of_shard.clone()) } else { RequestKind::LegacyRoomList };
         let pages = |verdict| match verdict {
             Verdict::RoomPage(page) => Some(vec![page]),
-            Verdict::Listings(rooms) => Some(vec![of_shard.page_of(rooms)]),
             _ => None,
         };
-        self.ask_all(request, pages).await
+        self.ask_all(|| RequestKind::RoomPage(of_shard.clone()), pages).await
     }
 
     /// One page of the rooms for administrators, and whether more follow. The error lists the unreachable shards.

@@ -8,7 +8,6 @@ use conclave_cluster::meta::{MetaRefusal, MetaRequest};
 use conclave_node::Node;
 use conclave_node::membership::MetaError;
 use conclave_node::shards::probes::Probes;
-use conclave_xmpp::Feature;
 use serde::{Deserialize, Serialize};
 
 use super::cluster::{ClusterStatus, NodeStands};
@@ -143,13 +142,7 @@ impl Operation for DrainWhenSafe {
         // A node with a hung disk takes its turn in meta, but never applies the decision to drain it.
         let cannot_drain = reasons.is_empty() && status.is_disk_stalled(number);
 
-        // The request changes no stored format, so the cluster's level need not be raised first.
-        let knows = node.cluster.meta().borrow().topology().all_speak(Feature::SafeDrains.level());
-        let request = match (knows, reasons.is_empty()) {
-            (true, is_safe) => MetaRequest::DrainWhenSafe { node: number, is_safe, leaving: Vec::new() },
-            (false, true) => MetaRequest::Drain { node: number },
-            (false, false) => return Ok(Drains { waits: reasons, is_done }),
-        };
+        let request = MetaRequest::DrainWhenSafe { node: number, is_safe: reasons.is_empty(), leaving: Vec::new() };
 
         // The command repeats its request until the drain is over.
         let is_repeat = node.cluster.meta().borrow().topology().nodes().get(&number).is_some_and(|entry| entry.draining);

@@ -36,12 +36,9 @@ impl Rooms {
         }
 
         // An edge retries a request until it is answered, and accepts only one answer. So a crash of the home neither loses nor
-        // duplicates the letters in an answer. Without that feature, the home's node delivers them.
-        let (verdict, letters) =
-            if home.has(Feature::LettersInAnswers) { (Verdict::Letters(letters), Vec::new()) } else { (Verdict::Done, letters) };
-        let answer = asking.answer(verdict);
-        let unlogged = Unlogged { letters, answers: vec![answer], ..Unlogged::default() };
-        home.queue(unlogged);
+        // duplicates the letters in an answer.
+        let answer = asking.answer(Verdict::Letters(letters));
+        home.queue(Unlogged { answers: vec![answer], ..Unlogged::default() });
     }
 }
 

@@ -15,8 +15,6 @@ pub enum Actor {
     Token(String),
     /// This console admin.
     Admin(BareJid),
-    /// This account, from an XMPP client.
-    User(BareJid),
 }
 
 impl Meta {
@@ -37,7 +35,6 @@ impl Meta {
             Actor::Socket => false,
             Actor::Token(name) => !self.access.api_tokens.contains_key(name),
             Actor::Admin(account) => !self.is_console_admin(account),
-            Actor::User(account) => self.accounts().get(account).is_none_or(|found| found.is_suspended),
         }
     }
 }
@@ -48,7 +45,7 @@ impl fmt::Display for Actor {
         match self {
             Actor::Socket => f.write_str("admin socket"),
             Actor::Token(name) => f.write_str(name),
-            Actor::Admin(account) | Actor::User(account) => f.write_str(account.as_str()),
+            Actor::Admin(account) => f.write_str(account.as_str()),
         }
     }
 }

@@ -22,7 +22,7 @@ impl Issuer {
         match actor {
             Actor::Token(name) => Some(Issuer::Token(name.clone())),
             Actor::Admin(account) => Some(Issuer::Admin(account.clone())),
-            Actor::Socket | Actor::User(..) => None,
+            Actor::Socket => None,
         }
     }
 

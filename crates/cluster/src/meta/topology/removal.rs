@@ -1,8 +1,4 @@
 //! The removal of a node. The planner moves its shards away; then the node drains, and meta forgets it.
-//!
-//! Below [`Feature::GradualRemovals`], the node drains and loses its vote in meta at once, as older versions expect.
-
-use conclave_xmpp::Feature;
 
 use crate::meta::{MetaChange, MetaRefusal, MetaRequest, NodeEntry, NodeState, Topology};
 
@@ -14,7 +10,7 @@ impl Topology {
 
     /// Whether `node` is being removed, but works like a member until its shards have gone.
     pub(super) fn leaves_gradually(&self, node: u32) -> bool {
-        self.is_leaving(node) && self.has(Feature::GradualRemovals) && self.has_shards(node)
+        self.is_leaving(node) && self.has_shards(node)
     }
 
     /// False once a removal has drained `node`.
@@ -24,7 +20,7 @@ impl Topology {
 
     /// Whether `node` may lead Raft groups.
     pub fn may_lead(&self, node: u32) -> bool {
-        self.nodes.get(&node).is_some_and(NodeEntry::serves) && (!self.is_leaving(node) || self.has(Feature::GradualRemovals))
+        self.nodes.get(&node).is_some_and(NodeEntry::serves)
     }
 
     /// The nodes that are being removed, and that no shard uses.
@@ -66,9 +62,8 @@ impl Topology {
             return Err(MetaRefusal::Making(node));
         }
 
-        let draining = entry.draining || !self.has(Feature::GradualRemovals);
-        let awaits_copies = entry.runs() && self.has(Feature::SoleVoters);
-        Ok(vec![MetaChange::Node(node, NodeEntry { state: NodeState::Leaving, draining, awaits_copies, ..entry.clone() })])
+        let awaits_copies = entry.runs();
+        Ok(vec![MetaChange::Node(node, NodeEntry { state: NodeState::Leaving, awaits_copies, ..entry.clone() })])
     }
 
     /// The moves that have begun go on, and the planner then gives the node its share back.
@@ -78,7 +73,6 @@ impl Topology {
             return Ok(Vec::new());
         }
 
-        self.check_level(Feature::GradualRemovals)?;
         if !self.has_shards(node) {
             return Err(MetaRefusal::RemovalEnds(node));
         }

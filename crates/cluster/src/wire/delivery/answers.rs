@@ -20,9 +20,6 @@ pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
         Verdict::Replaced => Some(To::Replaced(proto::Nothing {})),
         Verdict::Unreadable => Some(To::Unreadable(proto::Nothing {})),
         Verdict::Reply(reply) => Some(To::Reply(reply.rest.clone())),
-        Verdict::Listings(rooms) => {
-            Some(To::Listings(proto::Listings { listings: rooms.iter().map(listings::encode).collect() }))
-        }
         Verdict::AccountReply(reply) => Some(To::AccountReply(reply.rest.clone())),
         Verdict::Hits(xml) => Some(To::Hits(xml.clone())),
         Verdict::VCard(vcard) => Some(To::Vcard(card(vcard.as_ref()))),
@@ -91,7 +88,6 @@ pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
         Some(From::Replaced(_)) => Verdict::Replaced,
         Some(From::Unreadable(_)) => Verdict::Unreadable,
         Some(From::Reply(rest)) => Verdict::Reply(Encoded { name: StanzaName::Iq, rest }),
-        Some(From::Listings(rooms)) => Verdict::Listings(rooms.listings.into_iter().map(listings::decode).collect()),
         Some(From::AccountReply(rest)) => Verdict::AccountReply(Encoded { name: StanzaName::Iq, rest }),
         Some(From::Hits(xml)) => Verdict::Hits(xml),
         Some(From::Vcard(card)) => Verdict::VCard(card.xml.as_deref().map(Fragment::from_stored)),

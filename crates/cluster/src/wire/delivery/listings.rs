@@ -8,7 +8,7 @@ use conclave_xmpp::result_set::{PageAnchor, PageRequest};
 use super::{Decoded, proto};
 use crate::wire::Undecodable;
 
-pub(super) fn encode(listing: &Listing) -> proto::Listing {
+fn encode(listing: &Listing) -> proto::Listing {
     let room = proto::Listing { jid: listing.jid.to_string(), name: listing.name.clone(), ..proto::Listing::default() };
     let Some(details) = &listing.details else { return room };
     proto::Listing {
@@ -21,7 +21,7 @@ pub(super) fn encode(listing: &Listing) -> proto::Listing {
     }
 }
 
-pub(super) fn decode(listing: proto::Listing) -> Listing {
+fn decode(listing: proto::Listing) -> Listing {
     let proto::Listing { jid, name, description, lang, occupants, open, real_jids_for_all: non_anonymous } = listing;
     let details =
         occupants.map(|occupants| ListingDetails { description, lang, occupants, open, non_anonymous, site_only: None });

@@ -43,7 +43,6 @@ pub(super) fn encode_request(request: &Request) -> proto::Request {
             To::Resume(proto::Resume { moves, after, of_account, revision })
         }
         RequestKind::EdgeEnds => To::EdgeEnds(proto::Nothing {}),
-        RequestKind::LegacyRoomList => To::Listings(proto::Nothing {}),
         RequestKind::AccountIq(request) => To::Account(accounts::encode_iq(request)),
         RequestKind::AccountStanza(stanza) => To::Accounts(accounts::encode_stanza(&from.to_bare(), from, stanza)),
         RequestKind::Envelopes(shard, envelopes) => To::Envelopes(account_steps::encode_envelopes(*shard, envelopes)),
@@ -88,7 +87,6 @@ pub(super) fn encode_request(request: &Request) -> proto::Request {
         RequestKind::Search(Search::Of(account)) => To::RoomsOf(account.to_string()),
         RequestKind::Search(Search::IdleFor(days)) => To::IdleRooms(*days),
         RequestKind::Search(Search::WithJoinRequests) => To::RoomsWithJoinRequests(true),
-        RequestKind::Search(Search::CreatedBy(account)) => To::RoomsCreatedBy(account.to_string()),
         RequestKind::Sessions(WhichSessions { of, after, max }) => To::Sessions(proto::WhichSessions {
             of: of.as_ref().map(ToString::to_string),
             behind: after.as_ref().map(ToString::to_string),
@@ -160,7 +158,6 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
             RequestKind::Resume(Resume { moves, after, of_account, revision })
         }
         From::EdgeEnds(_) => RequestKind::EdgeEnds,
-        From::Listings(_) => RequestKind::LegacyRoomList,
         From::Account(request) => RequestKind::AccountIq(Box::new(accounts::decode_iq(&request)?)),
         From::Accounts(request) => RequestKind::AccountStanza(accounts::decode_stanza(&request)?),
         From::Envelopes(batch) => RequestKind::Envelopes(decode_shard(batch.from)?, account_steps::decode_envelopes(batch)?),
@@ -201,7 +198,6 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
         From::RoomsOf(account) => RequestKind::Search(Search::Of(BareJid::from_stored(&account))),
         From::IdleRooms(days) => RequestKind::Search(Search::IdleFor(days)),
         From::RoomsWithJoinRequests(_) => RequestKind::Search(Search::WithJoinRequests),
-        From::RoomsCreatedBy(account) => RequestKind::Search(Search::CreatedBy(BareJid::from_stored(&account))),
         From::Sessions(which) => {
             let of = which
                 .of

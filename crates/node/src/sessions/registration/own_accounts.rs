@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_cluster::meta::{Actor, DeleteOptions, MetaRequest, OwnChange};
+use conclave_cluster::meta::{MetaRequest, OwnChange};
 use conclave_xmpp::{Credentials, Feature};
 use tracing::info;
 
@@ -15,10 +15,6 @@ impl AccountStore {
     pub async fn set_password_by_session(&self, session: &Arc<SessionHandle>, password: &str) -> Result<(), AccountError> {
         let account = session.session.jid.to_bare();
         let credentials = self.derive_chosen(&account, password).await?;
-        if !self.meta().has(Feature::WebLinks) {
-            return self.set_password(account.as_str(), password, &Actor::User(account.clone())).await.map(drop);
-        }
-
         self.ask(MetaRequest::ChangeOwnAccount(own_change(session, Some(credentials.clone())))).await?;
 
         // An admin may have set another password since.
@@ -34,10 +30,6 @@ impl AccountStore {
     /// Waits for no peer, because the user must get the result before the session ends.
     pub async fn delete_by_session(&self, session: &SessionHandle) -> Result<(), AccountError> {
         let account = session.session.jid.to_bare();
-        if !self.meta().has(Feature::WebLinks) {
-            return self.delete(account.as_str(), DeleteOptions::default(), &Actor::User(account.clone())).await.map(drop);
-        }
-
         let trashes_at = self.meta().has(Feature::AccountTrash).then(ticks::wall_clock);
         self.ask(MetaRequest::ChangeOwnAccount(OwnChange { trashes_at, ..own_change(session, None) })).await?;
         info!(name: "account_deleted", %account, "account deleted");

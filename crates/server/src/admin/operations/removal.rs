@@ -11,7 +11,6 @@ use conclave_cluster::survival::{Action, FutureVoters, Objection};
 use conclave_node::Node;
 use conclave_node::membership::moves;
 use conclave_node::shards::probes::Probes;
-use conclave_xmpp::Feature;
 use serde::{Deserialize, Serialize};
 
 use super::cluster::RemoveNode;
@@ -69,9 +68,9 @@ impl RemoveNode {
             return Err(AdminError::conflict(format!("{warning}. Nothing has changed; add a node first, or add --yes")));
         }
 
-        // A repeated request would cut the node's drain short. Only an older leader may need it to go on.
+        // A repeated request would cut the node's drain short.
         let ends_wait = accepts_loss && plan.last_copies.is_some();
-        if plan.has_begun && !ends_wait && local.cluster.meta().borrow().topology().all_speak(Feature::GradualRemovals.level()) {
+        if plan.has_begun && !ends_wait {
             return Ok(Accepted {});
         }
         ask_meta(local, MetaRequest::Remove { node: self.node }).await.map(|_| Accepted {})
@@ -102,7 +101,7 @@ impl RemoveNode {
 
         plan.last_copies = LastCopies::at(node, &status);
         plan.ends_tolerance = ends_tolerance(&status, node);
-        plan.warnings = warnings(meta.topology(), &after, node);
+        plan.warnings = warnings(meta.topology(), &after);
         plan.warnings.extend(zone_warning(&status, node));
         if plan.obstacles.is_empty() {
             let hung = hung_disks(local, &status, node).await?;
@@ -124,7 +123,6 @@ impl Operation for CancelRemoval {
         let (local, node) = (context.node(), self.0.node);
         let request = MetaRequest::CancelRemoval { node };
 
-        // Decide here first, because an older leader cannot read the request.
         let meta = confirmed_meta(local).await?;
         let (changes, _) = meta.decide(&request).map_err(refused)?;
         if changes.is_empty() {
@@ -277,7 +275,7 @@ fn zone_warning(status: &ClusterStatus, node: u32) -> Option<String> {
     is_needed.then(|| format!("no node remains in zone {zone}, so the loss of a zone can stop the cluster; add a node there"))
 }
 
-fn warnings(before: &Topology, after: &Topology, node: u32) -> Vec<String> {
+fn warnings(before: &Topology, after: &Topology) -> Vec<String> {
     let mut warnings = Vec::new();
     match after.meta_voters_after_removals().len() {
         1 => warnings.push("one node remains, and has the only copy of all data".to_owned()),
@@ -286,16 +284,6 @@ fn warnings(before: &Topology, after: &Topology, node: u32) -> Vec<String> {
     }
     if after.shard_replicas() < before.shard_replicas() {
         warnings.push("too few nodes remain for five replicas, so the cluster no longer survives two failures".to_owned());
-    }
-
-    let level = Feature::GradualRemovals.level();
-    if !after.all_speak(level) {
-        let text =
-            "some nodes run an older version, which moves all shards at once, and can fill a disk or drop archived messages";
-        warnings.push(text.to_owned());
-    }
-    if !after.has(Feature::GradualRemovals) {
-        warnings.push(format!("below feature level {level}, node {node} drains at once, and its removal cannot be cancelled"));
     }
     warnings
 }
