@@ -13,6 +13,8 @@ tests:
       - {series: 'conclave_backup_timestamp_seconds{job="conclave",instance="a"}', values: '0x300'}
       - {series: 'conclave_certificate_expiry_timestamp_seconds{job="conclave",instance="a"}', values: '1300000x300'}
       - {series: 'conclave_certificate_expiry_timestamp_seconds{job="conclave",instance="b"}', values: '9000000x300'}
+      - {series: 'conclave_certificate_warning_seconds{job="conclave",instance="a"}', values: '1209600x300'}
+      - {series: 'conclave_certificate_warning_seconds{job="conclave",instance="b"}', values: '1209600x300'}
     promql_expr_test:
       - eval_time: 20h
         expr: ALERTS{alertstate="firing"}

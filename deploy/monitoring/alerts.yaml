@@ -274,11 +274,10 @@ groups:
           description: >-
             The backend has failed, and the setting `backend_unreachable` allows this. Review the messages of that time.
 
-      # A node before 0.21.0 does not say when to warn.
       - alert: ConclaveCertificateExpires
         expr: >-
           min by (namespace, job) (conclave_certificate_expiry_timestamp_seconds - time()
-            < (conclave_certificate_warning_seconds or 0 * conclave_certificate_expiry_timestamp_seconds + 14 * 86400))
+            < conclave_certificate_warning_seconds)
         for: 1h
         labels: {severity: ticket}
         annotations:

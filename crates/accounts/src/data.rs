@@ -225,7 +225,7 @@ pub struct Profile {
     /// The hash of the avatar, if everybody may see it; empty if the user has turned it off. The node adds it to the session's
     /// presence in rooms.
     pub avatar: Option<Arc<str>>,
-    /// The node applies it to what occupants of rooms send to the session alone. A home before 0.15.0 leaves it empty.
+    /// The node applies it to what occupants of rooms send to the session alone.
     pub blocklist: Blocklist,
     /// Whether the account blocks anybody. If so, even its chat states must pass its home.
     pub has_blocklist: bool,

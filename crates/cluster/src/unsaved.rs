@@ -30,7 +30,7 @@ const HEADROOM_ONE_IN: usize = 4;
 /// An account may use the headroom while it stays within this fraction of the limit: 512 KiB, for an avatar and OMEMO bundles.
 const LIGHT_ONE_IN: usize = 128;
 
-/// The id of the service's IQs to rooms for an import. The node retries them after [`BUSY_TEXT`]; an older node uses another id.
+/// The id of the service's IQs to rooms for an import. The node retries them after [`BUSY_TEXT`].
 pub const IMPORT_ID: &str = "import";
 
 /// Like [`IMPORT_ID`], for a command or a call of the HTTP API.

@@ -21,7 +21,7 @@ pub struct GroupReplicas {
     pub committed: u64,
     /// By node: how many entries the replica has yet to store, as its leader knows it.
     pub unstored: BTreeMap<u32, u64>,
-    /// By node. Nodes of older versions send no report, and meta needs none.
+    /// By node. Meta needs no report.
     pub reports: BTreeMap<u32, ReplicaReport>,
 }
 

@@ -21,7 +21,7 @@ pub struct Listing {
     pub jid: BareJid,
     /// The room's name, or its localpart if it has no name.
     pub name: String,
-    /// The details that only search results show. `None` if the room's home runs a version from before feature level 4.
+    /// The details that only search results show. `None` if the reply of the room's home lacks them.
     pub details: Option<ListingDetails>,
 }
 
@@ -84,7 +84,7 @@ pub struct RoomQuery {
     pub page: PageRequest,
     /// The rooms that the client must not see.
     pub hidden: HiddenRooms,
-    /// The domain whose rooms are meant; `None` if the service has only one. Since feature level 21.
+    /// The domain whose rooms are meant; `None` if the service has only one.
     pub domain: Option<BareJid>,
 }
 

@@ -108,7 +108,7 @@ pub enum ServiceRequest {
     AdoptMembers(Vec<BareJid>),
     /// Set the given fields of the room's configuration.
     Configure(RoomOptions),
-    /// List a page of the affiliations, sorted by JID. The home of an older version lists all, sorted by rank.
+    /// List a page of the affiliations, sorted by JID.
     ListAffiliations {
         /// The page begins after this JID.
         after: Option<BareJid>,
@@ -128,7 +128,7 @@ pub enum ServiceRequest {
         /// The nick to reserve. An empty one releases the reserved nick, and `None` keeps it.
         nick: Option<String>,
     },
-    /// List a page of the occupants, sorted by nick, with real JIDs. The home of an older version lists all, sorted by role.
+    /// List a page of the occupants, sorted by nick, with real JIDs.
     ListOccupants {
         /// The page begins after this nick.
         after: Option<String>,
@@ -176,7 +176,7 @@ pub enum ServiceRequest {
         /// The nick under which the message appears.
         nick: Option<String>,
     },
-    /// Like [`ServiceRequest::Say`], with the fields of feature level 18.
+    /// Like [`ServiceRequest::Say`], with a JSON text, a subject or an account as the sender.
     Post(post::Post),
     /// Build an invitation to the room. If the room is members-only and the invitee is not a member, this takes two requests: the
     /// first grants membership and gets an empty result, and the second gets the invitation.
@@ -309,7 +309,6 @@ impl ServiceRequest {
             ServiceRequest::Approve(named) => (IqKind::Set, named.write(own("approve"))),
             ServiceRequest::Decline(named) => (IqKind::Set, named.write(own("decline"))),
             ServiceRequest::Say { body, id, nick } => {
-                // The home of an older version refuses an unknown name, but would ignore an unknown attribute.
                 let say = nick.as_ref().map_or_else(|| own("say"), |nick| own("say-as").with("nick", nick));
                 (IqKind::Set, say.with_some("id", id.as_deref()).with_text(body))
             }

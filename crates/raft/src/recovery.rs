@@ -102,9 +102,6 @@ pub(crate) async fn fetch_from(
         if !reply.failed.is_empty() {
             return Err(reply.failed);
         }
-        if acknowledged && !reply.acknowledged {
-            return Err("the peer runs an older version that does not support backups".to_owned());
-        }
         let (name, mut part) = match incoming.take() {
             Some(begun) => begun,
             None => {

@@ -7,8 +7,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
 
-/// Work without progress for this long has stalled. It may wait for the state store during a whole install. A peer of an older
-/// version reports no progress, and must write its whole snapshot in this time.
+/// Work without progress for this long has stalled. It may wait for the state store during a whole install.
 const STALL_MAX: Duration = Duration::from_secs(600);
 
 /// How often progress is checked, and the timeout of one check.

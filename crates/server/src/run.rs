@@ -325,7 +325,7 @@ impl Running {
         let shards = node.cluster.meta().borrow().topology().shards();
 
         loop {
-            let inventory = node.inventories.of(node.cluster.raft(), me, None).await.unwrap_or_default();
+            let inventory = node.inventories.of(node.cluster.raft(), me, None).await;
             let mut own_homes = (0..shards).filter(|shard| node.hub.home_of(*shard) == Some(me));
             if own_homes.all(|shard| inventory.replica(shard).is_some()) {
                 return;

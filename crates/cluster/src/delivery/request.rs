@@ -62,7 +62,7 @@ pub enum RequestKind {
     RoomPage(RoomQuery),
     /// Describes one room, or all rooms if `None`, for administrators.
     DescribeRooms(Option<BareJid>),
-    /// Describes one page of the rooms, for administrators. An older home describes all rooms.
+    /// Describes one page of the rooms, for administrators.
     DescribeRoomPage(WhichRooms),
     /// Searches the rooms, for administrators.
     Search(Search),

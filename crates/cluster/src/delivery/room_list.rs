@@ -32,13 +32,8 @@ impl WhichRooms {
     }
 
     /// Merges the sorted answers of the homes into a sorted page without gaps. Also returns whether more rooms follow.
-    pub fn merge(&self, mut answers: Vec<Vec<RoomLine>>) -> (Vec<RoomLine>, bool) {
+    pub fn merge(&self, answers: Vec<Vec<RoomLine>>) -> (Vec<RoomLine>, bool) {
         debug_assert!(self.max >= 2, "a page must advance the cursor");
-
-        // An older home answers with all its rooms.
-        for rooms in &mut answers {
-            rooms.retain(|room| room.jid > self.after);
-        }
 
         // Beyond the end of a full answer, rooms of that shard may be missing.
         let full = answers.iter().filter(|rooms| rooms.len() == self.max as usize);

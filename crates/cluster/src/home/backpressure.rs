@@ -18,7 +18,7 @@ use crate::unsaved::{BUSY_TEXT, COMMAND_ID, IMPORT_ID, Reservation, UnsavedWrite
 pub(super) struct Backpressure {
     /// `None` means no limit.
     unsaved: Option<Arc<UnsavedWrites>>,
-    /// Oldest first. The node's limit bounds their number, except for what operators ask of older nodes.
+    /// Oldest first. The node's limit bounds their number, except for the writes that cannot wait.
     writes: VecDeque<Write>,
 }
 
@@ -102,7 +102,7 @@ fn reserve(unsaved: &Arc<UnsavedWrites>, request: &Request, bytes: usize) -> Opt
         RequestKind::Room(room, stanza) if sender.as_str() == room.domain() => match stanza.head().id.as_deref() {
             Some(IMPORT_ID) => unsaved.reserve(Writer::Imports, bytes),
             Some(COMMAND_ID) => unsaved.reserve(Writer::Account(sender), bytes),
-            // An older node would fail its import or command.
+            // The node retries no other request of the service.
             _ => Some(unsaved.force_reserve(bytes)),
         },
         _ => unsaved.reserve(Writer::Account(sender), bytes),

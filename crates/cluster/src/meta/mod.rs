@@ -77,10 +77,9 @@ pub use teams::{
 };
 pub(crate) use topology::TopologyHead;
 pub use topology::{
-    Absence, AbsenceTimers, Acquaintance, Authority, DiskBytes, DueAbsences, FEATURE_LEVEL, FEATURE_LEVEL_FIRST,
-    FEATURE_LEVEL_MIN, Location, Move, MovePlan, MoveReason, MoveRetries, MoveStage, NodeCapacity, NodeEntry, NodeRelays,
-    NodeState, Obstacle, OfferedRelays, OpenInvitations, Placement, PlannedMove, REPLICAS, REPLICAS_MAX, SHARD_REPLICAS,
-    StopWishes, Topology, ZONES_MIN, Zones,
+    Absence, AbsenceTimers, Acquaintance, Authority, DiskBytes, DueAbsences, FEATURE_LEVEL, FEATURE_LEVEL_MIN, Location, Move,
+    MovePlan, MoveReason, MoveRetries, MoveStage, NodeCapacity, NodeEntry, NodeRelays, NodeState, Obstacle, OfferedRelays,
+    OpenInvitations, Placement, PlannedMove, REPLICAS, REPLICAS_MAX, SHARD_REPLICAS, StopWishes, Topology, ZONES_MIN, Zones,
 };
 pub use unix_seconds::UnixSeconds;
 

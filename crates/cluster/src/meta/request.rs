@@ -296,18 +296,6 @@ pub enum MetaRefusal {
          directory and add it as a new node"
     )]
     RemovalEnds(u32),
-    /// The node cannot be removed, because some shards would lack a running majority. Only leaders up to 0.20.0 say so.
-    #[error(
-        "node {node} cannot be removed now: some shards would lose their majority, because other nodes are down ({}); start \
-         or remove those nodes first",
-        listed(.silent)
-    )]
-    TooFewRun {
-        /// The node that was to be removed.
-        node: u32,
-        /// The nodes that are down and have replicas of the affected shards, ascending.
-        silent: Vec<u32>,
-    },
     /// Too many invited nodes have not joined the cluster yet.
     #[error(
         "{max} invitations are pending, which is the maximum; withdraw one with `conclave cluster remove`, or wait until one \

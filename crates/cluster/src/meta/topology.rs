@@ -29,7 +29,7 @@ use crate::wire::meta::records::{NODES, PLACEMENTS};
 
 pub use absence::{Absence, AbsenceTimers, DueAbsences};
 pub use drain::StopWishes;
-pub use feature_level::{FEATURE_LEVEL, FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MIN};
+pub use feature_level::{FEATURE_LEVEL, FEATURE_LEVEL_MIN};
 pub use introductions::Acquaintance;
 pub use invitations::OpenInvitations;
 pub use moves::{DiskBytes, Move, MovePlan, MoveReason, MoveRetries, MoveStage, NodeCapacity, Obstacle, PlannedMove};

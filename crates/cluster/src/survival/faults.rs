@@ -30,8 +30,6 @@ pub enum Fault {
     LateReplica(Vec<GroupName>),
     /// This running node has yet to load a replica, to apply its log, or to fetch its data.
     Incomplete(u32),
-    /// A node [lacks files](NodeView::lacks_files).
-    MissingFiles,
     /// This node has yet to adopt the sessions of a node that has restarted.
     Adoption(u32),
 }
@@ -94,9 +92,6 @@ impl ClusterView {
         faults.extend(self.groups_with_lag(BEHIND_MAX + 1..LAG_OF_EMPTY_MIN).map(Fault::LateReplica));
 
         faults.extend(self.nodes.keys().copied().filter(|node| self.is_incomplete(*node)).map(Fault::Incomplete));
-        if self.nodes.values().any(|view| view.lacks_files) {
-            faults.push(Fault::MissingFiles);
-        }
         faults.extend(self.adopters().map(Fault::Adoption));
         faults
     }

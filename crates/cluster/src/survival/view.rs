@@ -38,7 +38,7 @@ pub enum NodePhase {
     Down,
 }
 
-/// One node. The defaults are those of a sound node, or of an older version that does not report the fact.
+/// One node. The defaults are those of a sound node.
 #[derive(Clone, Debug, Default)]
 pub struct NodeView {
     /// What it does.
@@ -57,8 +57,6 @@ pub struct NodeView {
     pub is_taking_over_gateway: bool,
     /// Whether it has the only copy of sessions that it has yet to [adopt](crate::journal::adoption).
     pub is_adopting: bool,
-    /// Whether it lacks uploaded files, and is too old to name their shards.
-    pub lacks_files: bool,
 }
 
 /// One Raft group.

@@ -114,7 +114,7 @@ fn commands_have_their_own_share_during_an_import_of_rooms() {
 }
 
 #[test]
-fn imports_of_rooms_and_commands_at_an_older_node_pass_and_count() {
+fn other_requests_of_the_service_pass_and_count() {
     let (mut bench, unsaved) = limited();
     assert_eq!(flood_as_service(&mut bench, "service"), 2 * SHARE);
     assert_eq!(unsaved.bytes(), 2 * SHARE * 1024);

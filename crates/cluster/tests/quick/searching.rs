@@ -119,8 +119,8 @@ fn sessions_come_in_pages_by_account_and_resource() {
 }
 
 #[test]
-fn rooms_come_in_pages_without_gaps_also_from_an_older_home() {
-    let [newer, older] = [["a@c", "c@c", "d@c", "e@c"], ["b@c", "f@c", "g@c", "h@c"]].map(|rooms| {
+fn rooms_come_in_pages_without_gaps() {
+    let shards = [["a@c", "c@c", "d@c", "e@c"], ["b@c", "f@c", "g@c", "h@c"]].map(|rooms| {
         let mut logged = Logged::default();
         logged.activate(0, false);
         for room in rooms {
@@ -131,7 +131,7 @@ fn rooms_come_in_pages_without_gaps_also_from_an_older_home() {
 
     for (after, expected, has_more) in [("", "a@c b@c c@c", true), ("c@c", "d@c e@c f@c g@c", true), ("g@c", "h@c", false)] {
         let which = WhichRooms::new(after.to_owned(), 3);
-        let (page, more) = which.merge(vec![newer.room_line_page(&which, Timestamp(0)), older.room_lines_at(None, Timestamp(0))]);
+        let (page, more) = which.merge(shards.iter().map(|shard| shard.room_line_page(&which, Timestamp(0))).collect());
 
         let jids: Vec<_> = page.into_iter().map(|room| room.jid).collect();
         assert_eq!((jids.join(" ").as_str(), more), (expected, has_more));

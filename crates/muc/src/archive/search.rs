@@ -26,9 +26,9 @@ pub struct MessageSearch {
     pub words: Option<String>,
     /// Only messages with this text in a body, a subject or a JSON container, ignoring case.
     pub contains: Option<String>,
-    /// Only messages of this kind. A home below feature level 20 may ignore it.
+    /// Only messages of this kind.
     pub content_kind: Option<ContentKind>,
-    /// Whether the search also finds what the room's own limits hide. A home of an older version ignores it.
+    /// Whether the search also finds what the room's own limits hide. A home of 0.22.0 ignores it.
     pub with_hidden: bool,
     /// Whether the page has the newest matches instead of the oldest.
     pub backward: bool,

@@ -55,7 +55,7 @@ pub(crate) fn decide(
     }
 }
 
-/// Replies with the first of `rows`. A node of an older version names no page, and gets all rows.
+/// Replies with the first of `rows`.
 fn page(iq: &RoomIq, rows: impl Iterator<Item = Element>) -> Outcome {
     let max = iq.payload.attribute("max").and_then(|max| max.parse().ok()).unwrap_or(usize::MAX);
     iq.result(Some(&Element::new("query", ns::MUC_ADMIN).with_children(rows.take(max))))

@@ -14,7 +14,7 @@ const NO_AVATAR: &str = "<x xmlns='vcard-temp:x:update'><photo></photo></x>";
 
 /// A node's mark in a presence, which the room replaces with [`NO_AVATAR`].
 const MARK: &str = "no-avatar";
-/// Rooms relay no element of this namespace, so a home before 0.15.0 drops the mark.
+/// Rooms relay no element of this namespace, so no occupant gets the mark.
 const MARK_NS: &str = ns::MUC_ADMIN;
 
 /// Tells the room that the sender of a presence has turned its avatar off.

@@ -25,7 +25,7 @@ pub struct Post {
 }
 
 impl Post {
-    /// The request, in a form that older homes know if there is one.
+    /// The request. A plain post has the shorter form.
     pub fn into_request(self) -> ServiceRequest {
         let is_plain = self.is_plain();
         match self {
@@ -34,7 +34,7 @@ impl Post {
         }
     }
 
-    /// Whether the post has no field of feature level 18.
+    /// Whether [`ServiceRequest::Say`] has all fields of the post.
     pub(crate) fn is_plain(&self) -> bool {
         self.json.is_none() && self.subject.is_none() && self.from.is_none()
     }

@@ -22,7 +22,7 @@ impl ListedSeat {
         Element::new("seat", NS).with("session", &seat.session.id.to_string()).with_some("node", node.as_deref())
     }
 
-    /// Reads the seats of each nick from a list of occupants. The home of an older version names no seats.
+    /// Reads the seats of each nick from a list of occupants.
     pub fn by_nick(answer: &Element) -> BTreeMap<String, Vec<ListedSeat>> {
         let of_occupant = |item: &Element| {
             let seats = item.children().filter(|child| child.is("seat", NS)).map(ListedSeat::read);

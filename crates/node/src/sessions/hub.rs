@@ -345,7 +345,7 @@ impl Hub {
         answer
     }
 
-    /// A page of an account's export. `None` if the account's home is unreachable, too old, or cannot read the data.
+    /// A page of an account's export. `None` if the account's home is unreachable, or cannot read the data.
     pub async fn export(&self, account: &BareJid, page: ExportCursor) -> Option<ExportPage> {
         let verdict = self.ask_own(self.shard_of(account), RequestKind::Export(account.clone(), page)).await;
         if let Ok(Some(Verdict::Exported(page))) = verdict { Some(page) } else { None }
@@ -363,8 +363,7 @@ impl Hub {
         self.ask_own(self.shard_of(&request.account), kind).await.ok().flatten()
     }
 
-    /// The rooms that match, sorted by JID. `Err` lists the shards that could not be searched: their homes are unreachable or too
-    /// old to support search.
+    /// The rooms that match, sorted by JID. `Err` lists the shards whose homes are unreachable.
     pub async fn search_rooms(&self, search: &Search) -> Result<Vec<FoundRoom>, Vec<u16>> {
         let found = |verdict| match verdict {
             Verdict::Found(rooms) => Some(rooms),
@@ -380,8 +379,7 @@ impl Hub {
         self.bound_sessions(&WhichSessions { of: Some(jid), after: None, max: u32::MAX }).await
     }
 
-    /// The bound sessions, sorted by account and resource. `Err` lists the shards that gave no result: their homes are
-    /// unreachable or too old to support this query.
+    /// The bound sessions, sorted by account and resource. `Err` lists the shards whose homes are unreachable.
     pub async fn bound_sessions(&self, which: &WhichSessions) -> Result<Vec<BoundAt>, Vec<u16>> {
         let sessions = |verdict| match verdict {
             Verdict::Sessions(sessions) => Some(sessions),

@@ -10,7 +10,7 @@ use conclave_cluster::wholeness::{GroupReplicas, ReplicaReport, Wholeness};
 use conclave_raft::{NodeId, RaftNode};
 use futures_util::future::join_all;
 use tokio::time::timeout;
-use tonic::{Code, Request, Response, Status};
+use tonic::{Request, Response, Status};
 
 use crate::membership::{Cluster, ReplicaGuard, number_of, raft_id};
 use crate::planted::{self, Bug};
@@ -37,20 +37,19 @@ pub struct Inventories {
 }
 
 impl Inventories {
-    /// The inventory of any node, for one shard or for all. `None` if the node's version has none.
+    /// The inventory of any node, for one shard or for all.
     ///
     /// A node that does not answer gets an empty one, so none of its replicas counts as whole.
-    pub async fn of(&self, raft: &RaftNode, node: u32, shard: Option<u16>) -> Option<NodeInventory> {
+    pub async fn of(&self, raft: &RaftNode, node: u32, shard: Option<u16>) -> NodeInventory {
         let request = wire::ReportRequest { shard: shard.map(u32::from) };
         if raft_id(node) == raft.id() {
-            return Some(self.local(request).await);
+            return self.local(request).await;
         }
 
-        let Some(channel) = raft.channel(raft_id(node)) else { return Some(NodeInventory::default()) };
+        let Some(channel) = raft.channel(raft_id(node)) else { return NodeInventory::default() };
         match timeout(ANSWER_MAX, InventoryClient::new(channel).report(request)).await {
-            Ok(Ok(reply)) => Some(reply.into_inner()),
-            Ok(Err(status)) if status.code() == Code::Unimplemented => None,
-            Ok(Err(_)) | Err(_) => Some(NodeInventory::default()),
+            Ok(Ok(reply)) => reply.into_inner(),
+            Ok(Err(_)) | Err(_) => NodeInventory::default(),
         }
     }
 
@@ -60,9 +59,9 @@ impl Inventories {
     }
 
     async fn reports(&self, raft: &RaftNode, shard: u16, nodes: &[u32]) -> GroupReplicas {
-        let report = |node| async move { Some((node, self.of(raft, node, Some(shard)).await?.report(shard))) };
+        let report = |node| async move { (node, self.of(raft, node, Some(shard)).await.report(shard)) };
         let reports = join_all(nodes.iter().copied().map(report)).await;
-        GroupReplicas { reports: reports.into_iter().flatten().collect(), ..GroupReplicas::default() }
+        GroupReplicas { reports: reports.into_iter().collect(), ..GroupReplicas::default() }
     }
 
     async fn local(&self, request: wire::ReportRequest) -> NodeInventory {
@@ -136,12 +135,12 @@ impl ReplicaGuard for Inventories {
     }
 
     async fn has_archive(&self, raft: &RaftNode, shard: u16, node: u32) -> bool {
-        let Some(inventory) = self.of(raft, node, Some(shard)).await else { return true };
+        let inventory = self.of(raft, node, Some(shard)).await;
         inventory.replica(shard).is_some_and(|replica| !replica.gaps.is_some_and(|gaps| gaps.archive_missing))
     }
 
     async fn has_leftovers(&self, raft: &RaftNode, node: u32) -> bool {
-        self.of(raft, node, None).await.is_some_and(|inventory| !inventory.leftovers.is_empty())
+        !self.of(raft, node, None).await.leftovers.is_empty()
     }
 
     async fn have_caught_up(&self, raft: &RaftNode, shard: u16, voter: u32, learners: &[u32]) -> bool {
@@ -158,12 +157,8 @@ impl ReplicaGuard for Inventories {
             inventories.insert(*other, self.of(raft, *other, None).await);
         }
 
-        // A version without inventories cannot tell, and must not hold up every succession.
-        let lacks_nothing = |voter: &u32, shard: u16| {
-            inventories
-                .get(voter)
-                .is_some_and(|inventory| inventory.as_ref().is_none_or(|inventory| inventory.lacks_nothing(shard)))
-        };
+        let lacks_nothing =
+            |voter: &u32, shard: u16| inventories.get(voter).is_some_and(|inventory| inventory.lacks_nothing(shard));
         meta.topology().placements().iter().any(|(shard, at)| !at.voters.iter().any(|voter| lacks_nothing(voter, *shard)))
     }
 }

@@ -20,7 +20,7 @@ use conclave_raft::NodeId;
 use conclave_xmpp::Timestamp;
 use tokio::sync::{Semaphore, watch};
 
-use crate::membership::{Cluster, number_of, raft_id};
+use crate::membership::{Cluster, raft_id};
 use crate::storage::archives::{Archives, Comparison};
 use crate::storage::files::{Files, FilesService};
 use crate::storage::refill::ScrubPace;
@@ -59,8 +59,6 @@ struct Pass {
 #[derive(Clone, Default, PartialEq)]
 struct Problems {
     failures: Vec<String>,
-    /// The peers whose version cannot compare archives.
-    old_peers: Vec<u32>,
 }
 
 /// The first half of a pass.
@@ -142,11 +140,7 @@ impl Problems {
     fn add(&mut self, comparison: Comparison) {
         self.failures.extend(comparison.unrepaired);
         for peer in comparison.unchecked {
-            if peer.is_old {
-                self.old_peers.extend(number_of(peer.node));
-            } else {
-                self.failures.push(format!("cannot compare the archive with node {}: {}", peer.node, peer.why));
-            }
+            self.failures.push(format!("cannot compare the archive with node {}: {}", peer.node, peer.why));
         }
     }
 }

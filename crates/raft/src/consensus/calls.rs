@@ -112,7 +112,7 @@ impl wire::raft_server::Raft for Service {
         // A voter normally refuses to vote if it recently heard from its leader. A transfer overrides that rule, unless an earlier
         // leader began it. So does this node's own proof that the leader is dead. The candidate's claim of a death is not enough.
         let followed = replica.vote();
-        let is_transfer = request.transfer && vote.leadership_transfer_from.is_none_or(|from| from >= followed);
+        let is_transfer = vote.leadership_transfer_from.is_some_and(|from| from >= followed);
         let overrides_lease = is_transfer || failover::leader_is_dead(&replica, caller.node).await;
         vote.leadership_transfer_from = overrides_lease.then_some(followed);
         if replica.forgot_more_than(vote.last_log_id) || !is_free_to_vote(&replica, overrides_lease) {

@@ -236,7 +236,6 @@ pub(crate) fn write_vote_request(group: u32, request: &VoteRequest<Types>) -> wi
     }
 }
 
-/// Leaves `request.transfer` to the caller. An older version sets it without naming the leader.
 pub(crate) fn read_vote_request(request: &wire::VoteRequest) -> Result<VoteRequest<Types>, Malformed> {
     let mut read = VoteRequest::new(read_vote(request.vote.as_ref())?, request.last.as_ref().map(read_log_id));
     read.leadership_transfer_from = request.transfer_from.map(|from| read_vote(Some(&from))).transpose()?;

@@ -12,7 +12,7 @@ use super::replica::Replica;
 use super::types::{LogId, Vote};
 use crate::tasks;
 
-/// What the follower answers. Versions that check only appends use the same words, so the leader goes by them.
+/// What the follower answers. The leader recognises a fork by these words, so all versions must use them.
 pub(super) const REFUSAL: &str = "the follower has applied another history, and exits";
 
 /// The time for that answer to reach the leader, whose alarm tells the operator why this node is down.

@@ -3,12 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use prost::Message as _;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio_stream::wrappers::UnboundedReceiverStream;
-use tonic::{Code, Status};
+use tonic::Status;
 
 use crate::NodeId;
 use crate::node::held;
@@ -28,9 +27,6 @@ const PULSES_MAX: usize = 8;
 
 /// The maximum number of unanswered messages on one stream.
 pub(super) const WORDS_MAX: usize = APPEND_BYTES_MAX / APPEND_BYTES_MIN + PULSES_MAX;
-
-/// The retry delay for opening a stream if the peer's version is too old to support streams.
-const OLDER_PAUSE: Duration = Duration::from_secs(2);
 
 /// This node's streams, one to each peer.
 pub(crate) struct Streams {
@@ -87,12 +83,10 @@ impl Streams {
         });
         let (streams, begun) = (self.clone(), stream.clone());
         tasks::spawn(async move {
-            let ended = begun.listen(&streams.transport, to, receiver).await;
+            // However the stream ends, the next pulse opens another.
+            let _ = begun.listen(&streams.transport, to, receiver).await;
             begun.is_accepted.store(false, Ordering::Relaxed);
             held(&begun.unanswered).take();
-            if ended.is_err_and(|status| status.code() == Code::Unimplemented) {
-                tokio::time::sleep(OLDER_PAUSE).await;
-            }
             held(&streams.open).remove(&to);
         });
         stream

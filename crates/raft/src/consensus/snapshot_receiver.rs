@@ -24,7 +24,7 @@ use crate::wire::{SnapshotChunk, SnapshotReply};
 const SPACE_FACTOR: u64 = 3;
 
 /// How long a call waits for its chunk to be stored or installed. The work then goes on, and the leader polls for the result.
-/// It is just below the timeout of the call, because an older leader holds its log only while the call lasts.
+/// It is just below the timeout of the call.
 const REPLY_MAX: Duration = Duration::from_secs(50);
 
 /// A refused snapshot is forgotten if its leader has not offered it again for this long.
@@ -179,7 +179,6 @@ fn failed(reason: String) -> SnapshotReply {
     SnapshotReply { failed: reason, ..Default::default() }
 }
 
-/// A leader of an older version sees only the failure, and retries.
 fn waiting(wait: Wait) -> SnapshotReply {
     match wait {
         Wait::Busy => SnapshotReply { busy: true, ..failed("the node is receiving another snapshot".to_owned()) },

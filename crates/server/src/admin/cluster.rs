@@ -175,10 +175,10 @@ pub struct NodeLine {
     #[serde(default)]
     #[schemars(skip)]
     pub http: Option<String>,
-    /// Null: the node did not respond, or its version reports no figures.
+    /// Null: the node did not respond, or is starting.
     #[serde(default)]
     pub figures: Option<NodeFigures>,
-    /// What its replicas have and lack. Null: the node does not run, or its version does not report that.
+    /// What its replicas have and lack. Null: the node does not run.
     #[serde(default)]
     #[schemars(skip)]
     pub inventory: Option<NodeInventory>,
@@ -190,7 +190,7 @@ pub struct NodeLine {
 pub struct NodeFigures {
     /// When the node started, in Unix milliseconds.
     pub began_ms: u64,
-    /// When the node read its counters, in Unix milliseconds. They count from its start. 0 if its version reports none.
+    /// When the node read its counters, in Unix milliseconds. They count from its start.
     #[serde(default)]
     pub counted_ms: u64,
     /// The number of stanzas that the node has received from its clients.
@@ -210,7 +210,7 @@ pub struct NodeFigures {
     pub disk_free: Option<u64>,
     /// The size of the disk of the node's data directory, in bytes.
     pub disk_size: Option<u64>,
-    /// The node raises the alarm `disk_full` when fewer bytes than this are free. 0 if the node's version has no disk reserve.
+    /// The node raises the alarm `disk_full` when fewer bytes than this are free.
     #[serde(default)]
     pub disk_reserve: u64,
     /// The size in bytes above which the node evicts archived messages. Null unless copies have taken it beyond
@@ -225,7 +225,7 @@ pub struct NodeFigures {
     pub files_lost: u64,
     /// When the TLS certificate that the node shows to clients expires, in Unix seconds. Null: the node has no certificate.
     pub certificate_end: Option<u64>,
-    /// How many seconds before that the status warns. Null without a certificate, or if the node's version does not report it.
+    /// How many seconds before that the status warns. Null without a certificate.
     #[serde(default)]
     pub certificate_warning: Option<u64>,
     /// The version of the executable on disk, or an empty string if unknown. Null if the executable has not been replaced since
@@ -362,8 +362,7 @@ impl GroupLine {
         [&self.voters, &self.learners, &self.incoming].iter().any(|nodes| nodes.contains(&node))
     }
 
-    /// Whether the group is getting another voter. Older nodes report only learners, so those of a shard count too, unless
-    /// they stay beside a sole voter.
+    /// Whether the group is getting another voter. The learners of a shard count, unless they stay beside a sole voter.
     pub fn is_moving(&self) -> bool {
         !self.incoming.is_empty() || self.shard.is_some() && self.voters.len() > 1 && !self.learners.is_empty()
     }

@@ -121,9 +121,8 @@ pub(super) async fn own_view(node: &Node) -> ClusterStatus {
     let meta = node.cluster.meta().borrow().clone();
     let nodes = meta.topology().nodes().iter().map(|(number, entry)| {
         let line = node_line(*number, entry, &meta, answered.remove(number));
-        // A node that has joined since the question has reported nothing, which is not the same as an older version.
-        let inventory = inventories.remove(number).unwrap_or_else(|| Some(NodeInventory::default()));
-        NodeLine { inventory: inventory.filter(|_| entry.runs()), ..line }
+        // A node that has joined since the question has reported nothing.
+        NodeLine { inventory: entry.runs().then(|| inventories.remove(number).unwrap_or_default()), ..line }
     });
     let nodes: Vec<NodeLine> = nodes.collect();
 
@@ -170,7 +169,7 @@ async fn gather_past_handovers(node: &Node) -> Gathered {
 }
 
 /// Asks all running nodes what their replicas have.
-async fn inventories(node: &Node) -> BTreeMap<u32, Option<NodeInventory>> {
+async fn inventories(node: &Node) -> BTreeMap<u32, NodeInventory> {
     let meta = node.cluster.meta().borrow().clone();
     let running: Vec<u32> = meta.topology().nodes().iter().filter(|(_, entry)| entry.runs()).map(|(number, _)| *number).collect();
     let answers = join_all(running.iter().map(|number| node.inventories.of(node.cluster.raft(), *number, None))).await;

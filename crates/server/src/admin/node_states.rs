@@ -128,7 +128,7 @@ impl wire::standing_server::Standing for StandingService {
 pub struct Gathered {
     /// The status of each Raft group, by group id. A group is missing if its leader did not answer.
     pub groups: BTreeMap<u32, GroupLine>,
-    /// The statistics of each node that responded, including this node. The value is `None` for a node of an older version.
+    /// The statistics of each node that responded, including this node. The value is `None` for a node that is starting.
     pub nodes: BTreeMap<u32, Option<NodeFigures>>,
 }
 
@@ -162,7 +162,6 @@ pub(super) async fn undrain(raft: &RaftNode, node: u32, incarnation: u32) -> Res
     let mut client = StandingClient::new(raft.channel(NodeId(node.into())).ok_or_else(|| silent("it is not a known peer"))?);
     let reply = timeout(UNDRAIN_MAX, client.undrain(wire::UndrainRequest { incarnation })).await;
     reply.map_err(|_| silent("timed out"))?.map(drop).map_err(|status| match status.code() {
-        Code::Unimplemented => format!("node {node} runs an older version, which cannot undrain; restart it instead"),
         Code::FailedPrecondition => status.message().to_owned(),
         _ => silent(status.message()),
     })

@@ -87,7 +87,7 @@ impl Rooms for Node {
         }
         self.hub.search_rooms(&search).await.map_err(|shards| {
             let shards = ranges(&shards);
-            format!("cannot search all rooms: the homes of shards {shards} are not responding or run an older version; retry")
+            format!("cannot search all rooms: the homes of shards {shards} are not responding; retry")
         })
     }
 

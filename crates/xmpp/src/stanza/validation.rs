@@ -55,8 +55,7 @@ impl Stanza {
     }
 
     /// Validates a client's element and converts it to a stanza. Unlike `from_element`, this also limits the length of `to` and
-    /// the serialized size. Stanzas from other nodes are not limited in this way, because nodes of older versions forward longer
-    /// ones.
+    /// the serialized size. Stored stanzas are not limited in this way, because older versions have accepted longer ones.
     pub(crate) fn from_client(element: Element, stanza_bytes_max: usize) -> Result<Stanza, StanzaFault> {
         let name = stanza_name(&element).ok_or(StanzaFault::Unsupported)?;
         let written = Limit::xml_bytes("a stanza with its escapes and namespaces", stanza_bytes_max.saturating_mul(GROWTH_MAX));

@@ -30,8 +30,8 @@ impl NodeConfig {
         form
     }
 
-    /// The submission that restores this configuration. It omits the defaults of feature level 15, because an import compares
-    /// its result with the export of a home, which may run an older program.
+    /// The submission that restores this configuration. It omits the further options that have their defaults, as the
+    /// previous release does: an import compares its result with the export of a home.
     pub(crate) fn to_submission(&self) -> DataForm {
         let defaults = NodeConfig::of("").further_fields();
         let mut form = DataForm::new(FormKind::Submit, NODE_CONFIG).field(self.access_field());

@@ -1,8 +1,7 @@
 //! Tracks parked sessions (XEP-0198). If several sessions share a nick, an IQ to that nick should go to a connected one.
 //!
 //! Parking is too frequent for the Raft log. Instead, the session's node sends a notice to the room's home, and repeats it to
-//! each new home. The notice has the form of an IQ result to the room, which older server versions ignore. A client that forges
-//! the notice affects only itself.
+//! each new home. The notice has the form of an IQ result to the room. A client that forges the notice affects only itself.
 
 use conclave_muc::RelayedIq;
 use conclave_xmpp::{BareJid, Element, Head, Iq, IqKind, Stanza};

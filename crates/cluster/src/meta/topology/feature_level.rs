@@ -8,8 +8,8 @@ use conclave_xmpp::Feature;
 
 use crate::meta::{MetaChange, MetaRefusal, NodeEntry, Topology};
 
-/// The lowest feature level. A cluster has it until its level is first raised.
-pub const FEATURE_LEVEL_FIRST: u32 = 1;
+/// The feature level of data from before there were levels, which records none.
+const FEATURE_LEVEL_FIRST: u32 = 1;
 
 /// The lowest feature level at which this version serves: that of the previous release. Older data is migrated to it first.
 pub const FEATURE_LEVEL_MIN: u32 = 21;

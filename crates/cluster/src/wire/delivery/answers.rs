@@ -108,7 +108,7 @@ pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
         Some(From::RemoteSessions(page)) => {
             decode_remote(page).map(Box::new).map_or(Verdict::Unreadable, Verdict::RemoteSessions)
         }
-        Some(From::Notified(count)) => Verdict::Notified { count, is_complete: count == 0 || answer.notified_all },
+        Some(From::Notified(count)) => Verdict::Notified { count, is_complete: answer.notified_all },
         Some(From::Events(page)) => events::pages::decode_page(&page).map(Box::new).map_or(Verdict::Unreadable, Verdict::Events),
         Some(From::BackendSettings(settings)) => {
             events::decode_settings(&settings).map(Box::new).map_or(Verdict::Unreadable, Verdict::BackendSettings)
@@ -205,7 +205,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_older_node_reads_busy_as_declined() {
+    fn only_a_flag_tells_busy_from_declined() {
         let encoded = encode_answer(&Answer { session: 1, number: 2, verdict: Verdict::Busy });
         assert_eq!(decode_answer(encoded.clone()).verdict, Verdict::Busy);
         assert_eq!(decode_answer(proto::Answer { busy: false, ..encoded }).verdict, Verdict::Declined);

@@ -2,7 +2,6 @@
 
 use conclave_muc::{HiddenRooms, Listing, ListingDetails, RoomOrder, RoomPage, RoomQuery, WordPlaces};
 use conclave_xmpp::BareJid;
-use conclave_xmpp::archive::searchable;
 use conclave_xmpp::result_set::{PageAnchor, PageRequest};
 
 use super::{Decoded, proto};
@@ -77,8 +76,7 @@ pub(super) fn decode_query(query: proto::RoomQuery) -> Decoded<RoomQuery> {
         From::Last(_) => PageAnchor::Last,
     };
     Ok(RoomQuery {
-        // An older node leaves the accents in.
-        words: query.words.iter().map(|word| searchable(word)).collect(),
+        words: query.words,
         places: WordPlaces { name: query.in_name, description: query.in_description, address: query.in_address },
         order: if query.most_occupants_first { RoomOrder::Occupants } else { RoomOrder::Address },
         page: PageRequest { place, max: query.max as usize },

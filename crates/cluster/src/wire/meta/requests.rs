@@ -10,8 +10,8 @@ use super::{
 };
 use crate::incarnation::Incarnation;
 use crate::meta::{
-    EndReason, FEATURE_LEVEL_FIRST, InvitationId, Location, MetaDone, MetaRefusal, MetaRequest, Move, NewNode, NodeEntry,
-    TeamRefusal, TeamRequest, UnixSeconds,
+    EndReason, InvitationId, Location, MetaDone, MetaRefusal, MetaRequest, Move, NewNode, NodeEntry, TeamRefusal, TeamRequest,
+    UnixSeconds,
 };
 use crate::wire::{Decoded, Undecodable};
 
@@ -138,8 +138,7 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
             version: register.version,
             clients: register.clients,
             http: register.http,
-            // A node that reports no feature level (0) supports only `FEATURE_LEVEL_FIRST`.
-            feature_level: register.feature_level.max(FEATURE_LEVEL_FIRST),
+            feature_level: register.feature_level,
             service: decode_service(register.service),
             location: Location { zone: register.zone, machine: register.machine },
         },
@@ -259,7 +258,6 @@ fn encode_refusal(refusal: &MetaRefusal) -> proto::refusal::Refusal {
         MetaRefusal::LastNode(node) => To::LastNode(*node),
         MetaRefusal::Making(node) => To::Making(*node),
         MetaRefusal::RemovalEnds(node) => To::RemovalEnds(*node),
-        MetaRefusal::TooFewRun { node, silent } => To::TooFewRun(proto::TooFewRun { node: *node, silent: silent.clone() }),
         MetaRefusal::TooManyInvited { max } => To::TooManyInvited(*max),
         MetaRefusal::NoNumberLeft => To::NoNumberLeft(proto::Nothing {}),
         MetaRefusal::BadBeginning(what) => To::BadBeginning(what.clone()),
@@ -329,7 +327,6 @@ fn decode_refusal(refusal: proto::refusal::Refusal) -> MetaRefusal {
         From::LastNode(node) => MetaRefusal::LastNode(node),
         From::Making(node) => MetaRefusal::Making(node),
         From::RemovalEnds(node) => MetaRefusal::RemovalEnds(node),
-        From::TooFewRun(few) => MetaRefusal::TooFewRun { node: few.node, silent: few.silent },
         From::TooManyInvited(max) => MetaRefusal::TooManyInvited { max },
         From::NoNumberLeft(_) => MetaRefusal::NoNumberLeft,
         From::BadBeginning(what) => MetaRefusal::BadBeginning(what),

@@ -7,7 +7,6 @@ use conclave_cluster::meta::{DiskBytes, NodeCapacity};
 use conclave_cluster::wholeness::ReplicaReport;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
-use tonic::Code;
 
 use super::{Inventories, InventoryClient, wire};
 use crate::membership::moves::Capacities;
@@ -29,13 +28,8 @@ impl Capacities for Inventories {
             }
 
             let mut client = InventoryClient::new(cluster.raft().channel(raft_id(node))?);
-            match client.capacity(wire::CapacityRequest {}).await {
-                Ok(reply) => Some(decode(reply.into_inner())),
-                Err(status) if status.code() == Code::Unimplemented => {
-                    Some(NodeCapacity::unchecked(cluster.meta().borrow().topology(), node))
-                }
-                Err(_) => None,
-            }
+            let reply = client.capacity(wire::CapacityRequest {}).await.ok()?;
+            Some(decode(reply.into_inner()))
         };
         timeout(ANSWER_MAX, capacity).await.ok()?
     }

@@ -69,7 +69,7 @@ impl Probes {
             if node == me {
                 cluster.raft().trial_sync().await;
             } else if let Some(mut client) = client(cluster, node) {
-                // An older node lacks the call, and the status shows a node that is away.
+                // The status shows a node that is away.
                 let _ = client.try_disk(wire::TryDiskRequest {}).await;
             }
         };

@@ -6,7 +6,6 @@
 use std::ops::RangeInclusive;
 
 use conclave_archive::SegmentInfo;
-use conclave_cluster::wholeness::LAG_MAX;
 use conclave_raft::{NodeId, RaftNode};
 use futures_util::future::join_all;
 use tonic::Code;
@@ -35,14 +34,6 @@ pub struct Comparison {
 pub struct Unchecked {
     pub node: NodeId,
     pub why: String,
-    /// Whether the node's version has no digests, so that only the names and lengths of its segments were compared.
-    pub is_old: bool,
-}
-
-impl Unchecked {
-    fn failed(node: NodeId, why: String) -> Unchecked {
-        Unchecked { node, why, is_old: false }
-    }
 }
 
 impl Archives {
@@ -52,7 +43,7 @@ impl Archives {
         let mut outcome = Comparison::default();
         let mut here = match self.own_replica(shard, raft.id()).await {
             Ok(here) => here,
-            Err(status) => return Comparison { unchecked: vec![Unchecked::failed(raft.id(), why(status))], ..outcome },
+            Err(status) => return Comparison { unchecked: vec![Unchecked { node: raft.id(), why: why(status) }], ..outcome },
         };
 
         let others: Vec<NodeId> = nodes.iter().copied().filter(|node| *node != raft.id()).collect();
@@ -63,7 +54,7 @@ impl Archives {
                 Ok(peer) => peers.push(peer),
                 Err(status) => {
                     outcome.held.extend((status.code() == Code::NotFound).then_some(node));
-                    outcome.unchecked.push(Unchecked::failed(node, why(status)));
+                    outcome.unchecked.push(Unchecked { node, why: why(status) });
                 }
             }
         }
@@ -92,10 +83,7 @@ impl Archives {
 
             outcome.held.extend((is_held == Ok(true)).then_some(peer.node));
             if let Err(why) = is_held {
-                outcome.unchecked.push(Unchecked::failed(peer.node, why));
-            } else if peer.has.is_old {
-                let why = "its version cannot compare archives; upgrade it".to_owned();
-                outcome.unchecked.push(Unchecked { node: peer.node, why, is_old: true });
+                outcome.unchecked.push(Unchecked { node: peer.node, why });
             }
         }
 
@@ -154,10 +142,6 @@ impl Archives {
             if is_filling_gap {
                 return Ok(false);
             }
-            if segment.is_damaged && peer.has.is_old {
-                is_held &= here.has.is_complete(&indexes, peer.has.floor);
-                continue;
-            }
 
             let merged = self.merge_segment(peer, segment, indexes).await?;
             *repaired += u64::from(merged == Merged::Changed);
@@ -179,7 +163,7 @@ impl Archives {
         if here.has.intact(segment.first).is_some_and(|own| peer.has.matches(segment, own)) {
             return Ok(true);
         }
-        if peer.has.is_old || here.has.overlapping(indexes).is_empty() {
+        if here.has.overlapping(indexes).is_empty() {
             return Ok(false);
         }
 
@@ -187,22 +171,6 @@ impl Archives {
         let _turn = self.merging.lock().await;
         let (own, other) = tokio::try_join!(here.digest(indexes), peer.digest(indexes))?;
         Ok(own == other)
-    }
-
-    /// Whether a node in `staying` has all intact segments of the node `old`, going by their lists. This is the only test that
-    /// nodes before 0.21.0 allow.
-    pub async fn may_go(&self, raft: &RaftNode, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
-        let old = match self.replica(raft, shard, old).await {
-            Ok(old) => old,
-            Err(status) => return status.code() == Code::NotFound,
-        };
-
-        for node in staying {
-            if self.replica(raft, shard, *node).await.is_ok_and(|other| can_replace(&other.has, &old.has)) {
-                return true;
-            }
-        }
-        false
     }
 }
 
@@ -221,9 +189,4 @@ async fn check_still_damaged(peer: &mut Replica) -> Result<(), String> {
 
     let repaired = damaged.iter().find(|before| peer.has.damaged().all(|now| now.name != before.name));
     repaired.map_or(Ok(()), |segment| Err(changed(segment)))
-}
-
-pub(super) fn can_replace(new: &Listing, old: &Listing) -> bool {
-    let lacks_more = new.missing > old.missing || new.damaged().any(|segment| old.intact(segment.first).is_some());
-    !lacks_more && new.reach().saturating_add(LAG_MAX) >= old.last
 }

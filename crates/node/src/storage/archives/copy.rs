@@ -219,7 +219,7 @@ impl<'a> Copying<'a> {
 
         // A digest does not show damage, so an intact copy must cover the same range.
         let is_covered = intact.iter().any(|other| other.last >= *self.needed(copy).end());
-        if replica.has.is_old || !is_covered {
+        if !is_covered {
             return Ok(false);
         }
 

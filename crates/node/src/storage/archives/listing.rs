@@ -21,8 +21,6 @@ pub(super) struct Listing {
     pub last: u64,
     /// The log index up to which the replica has expired or evicted records.
     pub floor: u64,
-    /// Whether the node's version is older than 0.21.0. It has no hashes or digests then, and serves no damaged segment.
-    pub is_old: bool,
 }
 
 impl Listing {
@@ -32,7 +30,6 @@ impl Listing {
             missing: archive.missing(),
             last: archive.last().map_or(0, |(index, _)| index),
             floor: archive.floor(),
-            is_old: false,
         }
     }
 
@@ -56,10 +53,10 @@ impl Listing {
         self.overlapping(&(first..=first)).iter().find(|segment| segment.first == first && !segment.is_damaged)
     }
 
-    /// Whether `listed`, a segment of this list, has the same records as `other`. For an old node, that is only likely.
+    /// Whether `listed`, a segment of this list, has the same records as `other`.
     pub fn matches(&self, listed: &SegmentInfo, other: &SegmentInfo) -> bool {
         let extent = |segment: &SegmentInfo| (segment.first, segment.last, segment.bytes);
-        !listed.is_damaged && extent(listed) == extent(other) && (self.is_old || listed.hash == other.hash)
+        !listed.is_damaged && extent(listed) == extent(other) && listed.hash == other.hash
     }
 
     /// Whether the replica has all records with these log indexes above `floor`, or has accepted their loss.
@@ -85,7 +82,7 @@ impl Listing {
 
 impl From<Listing> for wire::ListReply {
     fn from(listing: Listing) -> Self {
-        let Listing { segments, missing, last, floor, .. } = listing;
+        let Listing { segments, missing, last, floor } = listing;
         let mut reply = wire::ListReply { missing, last, floor: Some(floor), ..Self::default() };
 
         for SegmentInfo { name, first, last, bytes, hash, is_damaged, .. } in segments {
@@ -102,12 +99,7 @@ impl From<Listing> for wire::ListReply {
 
 impl From<wire::ListReply> for Listing {
     fn from(reply: wire::ListReply) -> Self {
-        let wire::ListReply { segments, missing, damaged, last, floor, mut damaged_segments } = reply;
-        let is_old = floor.is_none();
-        if is_old {
-            let unread = |name: String| wire::Segment { first: first_of(&name), last, name, ..wire::Segment::default() };
-            damaged_segments = damaged.into_iter().map(unread).collect();
-        }
+        let wire::ListReply { segments, missing, last, floor, damaged_segments, .. } = reply;
 
         let mut segments: Vec<SegmentInfo> = segments.into_iter().map(|segment| info(segment, false)).collect();
         segments.extend(damaged_segments.into_iter().map(|segment| info(segment, true)));
@@ -120,8 +112,7 @@ impl From<wire::ListReply> for Listing {
             before_next = Some(segment.first.saturating_sub(1));
         }
 
-        let before_first = if missing.is_some() { 0 } else { before_next.unwrap_or(last) };
-        Listing { segments, missing, last, floor: floor.unwrap_or(before_first), is_old }
+        Listing { segments, missing, last, floor: floor.unwrap_or(0) }
     }
 }
 
@@ -134,12 +125,15 @@ fn info(segment: wire::Segment, is_damaged: bool) -> SegmentInfo {
 mod tests {
     use super::*;
 
-    /// An old node with the entries 10 to 90, and damage from 45 to 49.
+    /// A node with the entries 10 to 90, and damage from 45 to 49.
     fn peer(missing: Option<u64>) -> Listing {
         let name = |first: u64| format!("{first:020}.seg");
         let segment = |(first, last)| wire::Segment { name: name(first), first, last, bytes: 1, hash: Vec::new() };
         let segments = [(10, 40), (50, 90)].map(segment).into();
-        wire::ListReply { segments, missing, damaged: vec![name(45)], last: 90, ..Default::default() }.into()
+        let damaged_segments = vec![segment((45, 90))];
+
+        let floor = Some(if missing.is_some() { 0 } else { 9 });
+        wire::ListReply { segments, missing, damaged: vec![name(45)], last: 90, floor, damaged_segments }.into()
     }
 
     #[test]

@@ -229,7 +229,7 @@ impl Archives {
             voters.retain(|node| !compared.contains(node));
 
             let outcome = self.compare(cluster.raft(), shard, &voters).await;
-            let has_failed = |node: &NodeId| outcome.unchecked.iter().any(|peer| peer.node == *node && !peer.is_old);
+            let has_failed = |node: &NodeId| outcome.unchecked.iter().any(|peer| peer.node == *node);
             compared.extend(outcome.held.iter().copied().filter(|node| !has_failed(node)));
 
             if voters.iter().all(|node| compared.contains(node)) && self.check_no_conflict(shard).is_ok() {

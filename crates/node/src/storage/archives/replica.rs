@@ -140,7 +140,7 @@ impl Replica {
     pub async fn report_damage(&self, segment: &SegmentInfo) -> String {
         let request = wire::VerifyRequest { shard: self.shard.into(), name: segment.name.clone() };
         if let Err(status) = call!(&self.link, verify, request, SCAN_MAX) {
-            // An old node finds the damage by its own hourly check.
+            // The node's next scrub finds the damage too.
             debug!(shard = self.shard, node = self.node.0, "cannot report the damage of {}: {}", segment.name, why(status));
         }
         changed(segment)

@@ -70,8 +70,6 @@ enum Standing {
     /// It has all intact records of the copy that goes, but still fetches other data.
     Repairing,
     Holds,
-    /// Its version has no scrub.
-    Uncompared,
 }
 
 impl Round {
@@ -109,7 +107,6 @@ impl Standing {
             Ok(reply) => reply.replicas,
             Err(Unscrubbed::Down) => return Standing::Down,
             Err(Unscrubbed::Silent) => return Standing::Silent,
-            Err(Unscrubbed::OldVersion) => return Standing::Uncompared,
         };
 
         match replicas.first().filter(|replica| replica.done) {
@@ -121,7 +118,7 @@ impl Standing {
     }
 
     fn is_holder(&self) -> bool {
-        matches!(self, Standing::Holds | Standing::Repairing | Standing::Uncompared)
+        matches!(self, Standing::Holds | Standing::Repairing)
     }
 
     fn is_pending(&self) -> bool {
@@ -130,7 +127,7 @@ impl Standing {
 
     fn obstacle(&self, node: u32) -> Option<String> {
         match self {
-            Standing::Down | Standing::Holds | Standing::Uncompared => None,
+            Standing::Down | Standing::Holds => None,
             Standing::Silent => Some(format!("node {node} has not reported its replica yet; if that lasts, stop it")),
             Standing::Scrubbing => Some(format!("node {node} is verifying its copy")),
             Standing::Failed(why) => Some(format!("node {node}: {why}")),
@@ -165,7 +162,7 @@ impl Scrubber {
         let mut round = self.round(handover);
         let standings = self.standings(cluster, handover, staying, &mut round).await;
         let obstacle = match obstacle(&standings, holders) {
-            None => self.last_copies(cluster, handover, &standings).await,
+            None => self.last_copies(cluster, handover, staying).await,
             obstacle => obstacle,
         };
 
@@ -220,7 +217,7 @@ impl Scrubber {
         round: &mut Round,
     ) -> BTreeMap<u32, Standing> {
         if planted::is(Bug::GoesUnscrubbed) {
-            return staying.iter().map(|node| (*node, Standing::Uncompared)).collect();
+            return staying.iter().map(|node| (*node, Standing::Holds)).collect();
         }
 
         let request = ScrubRequest { shard: Some(handover.shard.into()), leaving: Some(handover.from), ..Default::default() };
@@ -248,15 +245,10 @@ impl Scrubber {
         standings
     }
 
-    /// Checks what the scrubs do not tell: the uploads that no record names yet, and the archives of older versions.
-    async fn last_copies(&self, cluster: &Cluster, handover: Handover, standings: &BTreeMap<u32, Standing>) -> Option<String> {
+    /// Checks what the scrubs do not tell: the uploads that no record names yet.
+    async fn last_copies(&self, cluster: &Cluster, handover: Handover, staying: &[u32]) -> Option<String> {
         let Handover { shard, from } = handover;
-        let staying: Vec<NodeId> = standings.keys().copied().map(raft_id).collect();
-
-        let is_uncompared = standings.values().any(|standing| *standing == Standing::Uncompared);
-        if is_uncompared && !self.archives.may_go(cluster.raft(), shard, raft_id(from), &staying).await {
-            return Some(format!("the other replicas lack a part of the archive of node {from}"));
-        }
+        let staying: Vec<NodeId> = staying.iter().copied().map(raft_id).collect();
 
         // A node without a replica hands its files over one by one.
         let is_leftover = raft_id(from) == cluster.raft().id() && !cluster.keeps(shard);
@@ -269,7 +261,7 @@ impl Scrubber {
 
 #[cfg(test)]
 mod tests {
-    use Standing::{Down, Failed, Holds, Repairing, Scrubbing, Silent, Uncompared};
+    use Standing::{Down, Failed, Holds, Repairing, Scrubbing, Silent};
 
     use super::*;
 
@@ -277,7 +269,7 @@ mod tests {
     fn a_copy_goes_only_when_the_running_replicas_hold_its_data() {
         let failed = || Failed("has a full disk".to_owned());
         for (staying, expected) in [
-            ([Holds, Holds, Uncompared], [true, true, true]),
+            ([Holds, Holds, Holds], [true, true, true]),
             ([Holds, Down, Down], [true, true, true]),
             ([Holds, Holds, Silent], [false, false, false]),
             ([Holds, Holds, Scrubbing], [false, false, false]),

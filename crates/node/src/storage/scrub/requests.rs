@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::timeout;
-use tonic::{Code, Status};
+use tonic::Status;
 
 use super::{Pass, Problems, Scrubber, is_down, local_shards};
 use crate::membership::{Cluster, raft_id};
@@ -32,7 +32,6 @@ pub enum Unscrubbed {
     Down,
     /// The node is starting, hangs, or cannot be reached.
     Silent,
-    OldVersion,
 }
 
 #[derive(Default)]
@@ -83,14 +82,13 @@ impl RequestedPasses {
     fn report(&self, pass: Pass, ticket: u64) -> ReplicaScrub {
         let pace = self.newest.get(&pass).map(|requested| &requested.pace);
         let outcome = self.outcome(pass, ticket);
-        let Problems { failures, old_peers } = outcome.cloned().unwrap_or_default();
+        let Problems { failures } = outcome.cloned().unwrap_or_default();
         ReplicaScrub {
             shard: pass.shard.into(),
             done: outcome.is_some(),
             read_bytes: pace.map_or(0, ScrubPace::read_bytes),
             damaged: pace.map_or(0, ScrubPace::damaged),
             failures,
-            old_peers,
             ..ReplicaScrub::default()
         }
     }
@@ -112,7 +110,6 @@ impl Scrubber {
         };
         match timeout(ANSWER_MAX, call).await {
             Ok(Ok(reply)) => Ok(reply),
-            Ok(Err(status)) if status.code() == Code::Unimplemented => Err(Unscrubbed::OldVersion),
             Ok(Err(_)) | Err(_) => Err(Unscrubbed::Silent),
         }
     }

@@ -240,6 +240,6 @@ async fn a_follower_that_lacks_entries_tells_where_its_log_ends() {
 
     let AppendError::Conflict { hint: Some(hint), .. } = codec::read_conflict(ahead, &reply.hint) else { panic!("{reply:?}") };
     assert_eq!(hint.log_ids.last().copied(), leader.last());
-    assert!(matches!(codec::read_conflict(ahead, &[]), AppendError::Conflict { hint: None, .. }), "an older version");
+    assert!(matches!(codec::read_conflict(ahead, &[]), AppendError::Conflict { hint: None, .. }), "a reply without a hint");
     trial.end().await;
 }

@@ -73,17 +73,8 @@ impl ClusterStatus {
             Fault::LateReplica(groups) => format!("a replica of {} is more than {BEHIND_MAX} entries behind", named(groups)),
             Fault::Adoption(standby) => describe_adoption(*standby),
             Fault::Incomplete(node) => return self.shortfalls(*node),
-            Fault::MissingFiles => return self.missing_files(),
         };
         vec![sentence]
-    }
-
-    fn missing_files(&self) -> Vec<String> {
-        self.by_text(|line, figures| {
-            let missing = figures.files_missing;
-            let text = format!("has yet to fetch {missing} of the uploaded files; if that lasts, check the free disk space");
-            Vec::from_iter(line.view().lacks_files.then_some(text))
-        })
     }
 }
 

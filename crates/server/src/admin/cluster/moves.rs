@@ -142,7 +142,7 @@ impl ClusterStatus {
 
     /// Whether no replica moves or waits to move.
     pub fn are_replicas_placed(&self) -> bool {
-        // The list of moves has neither meta nor a shard that is being created, and an older node sends no list.
+        // The list of moves has neither meta nor a shard that is being created.
         self.moves_pending == 0 && !self.groups.iter().any(GroupLine::is_moving)
     }
 

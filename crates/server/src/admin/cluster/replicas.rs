@@ -67,7 +67,7 @@ impl ClusterStatus {
 
     /// Says why a move of replicas may never end: a voter with a damaged segment keeps what is readable of it.
     pub fn stuck_moves(&self) -> Vec<String> {
-        self.by_text(|line, _| Vec::from_iter(line.inventory.as_ref().and_then(|_| self.gap_warning(line))))
+        self.by_text(|line, _| Vec::from_iter(self.gap_warning(line)))
     }
 
     /// How far each running node has come in making its replicas whole.
@@ -104,14 +104,7 @@ impl ClusterStatus {
 
     /// The warning about gaps that hold up no command.
     pub(super) fn gap_warning(&self, line: &NodeLine) -> Option<String> {
-        let Some(inventory) = &line.inventory else {
-            return Some(format!(
-                "version {} does not report missing archives; replace no disk until all are upgraded",
-                line.version
-            ));
-        };
-
-        let lost = shards_with(inventory, |gaps| gaps.archive_lost)?;
+        let lost = shards_with(line.inventory.as_ref()?, |gaps| gaps.archive_lost)?;
         let replaced: Vec<String> =
             self.nodes.iter().filter(|line| line.absent).map(|line| format!("node {}", line.node)).collect();
         if !replaced.is_empty() {
@@ -153,11 +146,7 @@ impl NodeLine {
 
     /// Whether the node runs, and its replica has all archived messages and files. A *whole* one may lack what no voter has.
     fn lacks_nothing(&self, shard: u16) -> bool {
-        let Some(inventory) = &self.inventory else { return !self.is_away() };
-        // An older node counts these only over all its shards.
-        let has_lost_files = self.figures.as_ref().is_some_and(|figures| figures.files_lost > 0);
-
-        !has_lost_files && inventory.lacks_nothing(shard)
+        self.inventory.as_ref().is_some_and(|inventory| inventory.lacks_nothing(shard))
     }
 }
 
@@ -234,37 +223,37 @@ mod tests {
     }
 
     #[test]
-    fn a_gap_that_no_replica_can_fill_and_an_older_node_only_warn() {
-        let mut status = ClusterStatus::for_tests(&[Serving; 3]).with_gaps(&[Some(LOST); 2]);
+    fn a_gap_that_no_replica_can_fill_only_warns() {
+        let mut status = ClusterStatus::for_tests(&[Serving; 3]).with_gaps(&[Some(LOST); 3]);
         status.look_ahead(0, None);
 
         assert!(status.view().is_settled());
         assert_eq!(status.may_stop, [1, 2, 3]);
         assert!(status.gap_warning(&status.nodes[0]).unwrap().starts_with("no replica has a part of the archive of shard 0;"));
-        assert!(status.gap_warning(&status.nodes[2]).unwrap().starts_with("version 0.1.0 does not report"));
     }
 
     /// Node 4 is replaced and down. The voters that have no entry in `gaps` are down too.
-    fn after_repair(gaps: &[Option<Gaps>], files_lost: u64) -> ClusterStatus {
+    fn after_repair(gaps: &[Option<Gaps>], has_lost_files: bool) -> ClusterStatus {
         let mut status = ClusterStatus::for_tests(&[Down; 4]).with_gaps(gaps);
         status.groups.iter_mut().for_each(|group| group.voters.truncate(3));
         status.nodes[3].absent = true;
         for line in &mut status.nodes[..gaps.len()] {
             line.stands = Serving;
-            line.figures = Some(NodeFigures { files_lost, ..NodeFigures::default() });
+            line.figures = Some(NodeFigures::default());
+            line.inventory.as_mut().unwrap().replicas[0].has_lost_files = has_lost_files;
         }
         status
     }
 
     #[test]
     fn a_replaced_node_is_needed_until_a_running_voter_lacks_nothing() {
-        for (gaps, files_lost, is_needed) in [
-            (&[Some(LOST); 3][..], 0, true),
-            (&[Some(ARCHIVE), Some(FILES)], 0, true),
-            (&[None; 3], 1, true),
-            (&[Some(ARCHIVE), None], 0, false),
+        for (gaps, has_lost_files, is_needed) in [
+            (&[Some(LOST); 3][..], false, true),
+            (&[Some(ARCHIVE), Some(FILES)], false, true),
+            (&[None; 3], true, true),
+            (&[Some(ARCHIVE), None], false, false),
         ] {
-            let mut status = after_repair(gaps, files_lost);
+            let mut status = after_repair(gaps, has_lost_files);
             assert_eq!(status.only_whole_at(4).is_some(), is_needed, "{gaps:?}");
 
             status.nodes[3].absent = false;
@@ -274,7 +263,7 @@ mod tests {
 
     #[test]
     fn a_replaced_node_is_named_before_a_loss_is_accepted() {
-        let mut status = after_repair(&[Some(LOST); 3], 0);
+        let mut status = after_repair(&[Some(LOST); 3], false);
         status.look_ahead(0, None);
 
         let said = status.warnings.join("\n");

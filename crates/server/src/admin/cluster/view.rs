@@ -1,5 +1,5 @@
-//! Gathers the facts for the rules in [`conclave_cluster::survival`]. They all come from the status, so a command can judge the
-//! status of an older node too.
+//! Gathers the facts for the rules in [`conclave_cluster::survival`]. They all come from the status, so a command can judge a
+//! status too.
 
 use conclave_cluster::survival::{ClusterView, GroupView, NodePhase, NodeView};
 use conclave_node::telemetry::alarms::Alarm;
@@ -53,7 +53,6 @@ impl NodeLine {
             bad_links: score.map(|score| score.bad_links.clone()).unwrap_or_default(),
             is_taking_over_gateway: self.gateway().is_some_and(|gateway| gateway.is_taking_over),
             is_adopting: self.figures.as_ref().is_some_and(|figures| figures.is_adopting),
-            lacks_files: self.inventory.is_none() && self.figures.as_ref().is_some_and(|figures| figures.files_missing > 0),
         }
     }
 

@@ -99,6 +99,6 @@ mod tests {
         assert_eq!(are_all_parked(&[parked, detached], &known), Some(true));
         assert_eq!(are_all_parked(&[parked, silent, connected], &known), Some(false));
         assert_eq!(are_all_parked(&[parked, silent], &known), None);
-        assert_eq!(are_all_parked(&[], &known), None, "an older home names no seats");
+        assert_eq!(are_all_parked(&[], &known), None);
     }
 }

@@ -236,8 +236,7 @@ impl Operation for UserExport {
             ExportCursor::Reports(_) => false,
         };
         let cursor = cursor.filter(is_known).ok_or_else(invalid)?;
-        let failed =
-            || format!("cannot export {account}: its home is not responding, cannot read the data, or is too old; retry");
+        let failed = || format!("cannot export {account}: its home is not responding, or cannot read the data; retry");
         let read = tokio::time::timeout(EXPORT_RETRIES_MAX, with_retries(|| node.hub.export(&account, cursor))).await;
         let page = read.map_err(|_| AdminError::unavailable(failed()))??;
 

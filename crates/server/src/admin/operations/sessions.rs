@@ -115,7 +115,7 @@ impl Operation for SessionEnd {
 async fn bound(node: &Node, which: WhichSessions) -> Result<Vec<BoundAt>, String> {
     node.hub.bound_sessions(&which).await.map_err(|shards| {
         let shards = ranges(&shards);
-        format!("cannot list all sessions: the homes of shards {shards} are not responding or run an older version; retry")
+        format!("cannot list all sessions: the homes of shards {shards} are not responding; retry")
     })
 }
 

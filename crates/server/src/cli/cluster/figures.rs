@@ -6,7 +6,7 @@ use crate::admin::cluster::{NodeFigures, NodeLine, NodeStands, day};
 /// The node's uptime, sessions, rooms, free disk space and certificate expiry. `now` is in Unix seconds.
 pub(super) fn cells(node: &NodeLine, now: u64) -> [String; 5] {
     let Some(figures) = &node.figures else {
-        // Statistics are missing if the node is not running, or if it runs an older version.
+        // Statistics are missing if the node is not running, or is still starting.
         let answers =
             matches!(node.stands, NodeStands::Serving | NodeStands::Draining | NodeStands::Drained | NodeStands::Leaving);
         let word = if answers { "unknown" } else { "-" };

@@ -113,7 +113,6 @@ fn a_cluster_is_seen_at_a_glance() {
         no node can be stopped safely now; `conclave cluster can-stop NODE` shows why
 
         warnings:
-          node 1: version 0.1.0 does not report missing archives; replace no disk until all are upgraded
           the last backup is 27 hours old; check that the backup job still runs
 
         NODE  STATE     VERSION  UP        CLIENTS  ROOMS  DISK FREE     CERTIFICATE    LEADS

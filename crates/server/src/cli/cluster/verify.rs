@@ -84,7 +84,6 @@ impl Findings {
                 Err(Unscrubbed::Down) => {
                     findings.add_problem(format!("node {node}: unchecked, because it is down; start or replace it"), None)
                 }
-                Err(Unscrubbed::OldVersion) => findings.add_old_node(*node),
             }
         }
         findings
@@ -106,7 +105,6 @@ impl Findings {
         }
 
         let shard = Some(replica.shard);
-        replica.old_peers.iter().for_each(|peer| self.add_old_node(*peer));
         replica.failures.iter().for_each(|failure| self.add_problem(format!("node {node}: {failure}"), shard));
         if replica.files_lost > 0 {
             let id = replica.lost_file.as_deref().unwrap_or("ID");
@@ -114,10 +112,6 @@ impl Findings {
                 format!("restore a backup, or delete them, the first with `conclave file delete /files/{id}/lost --now`");
             self.add_problem(format!("no replica has {} of the uploaded files; {remedy}", replica.files_lost), shard);
         }
-    }
-
-    fn add_old_node(&mut self, node: u32) {
-        self.add_problem(format!("node {node}: unchecked, because its version has no scrub; upgrade it"), None);
     }
 
     fn add_problem(&mut self, problem: String, shard: Option<u32>) {
@@ -185,8 +179,6 @@ mod tests {
             (replica(|it| it.repairing = true), None, "node 2 has yet to fetch"),
             (Err(Unscrubbed::Silent), None, "node 2 does not answer"),
             (Err(Unscrubbed::Down), Some(false), "node 2: unchecked, because it is down"),
-            (Err(Unscrubbed::OldVersion), Some(false), "node 2: unchecked, because its version"),
-            (replica(|it| it.old_peers = vec![3]), Some(false), "node 3: unchecked, because its version"),
             (replica(|it| it.failures = vec!["cannot read".to_owned()]), Some(false), "node 2: cannot read (shard 7)"),
             (replica(|it| it.files_lost = 2), Some(false), "no replica has 2 of the uploaded files"),
         ] {

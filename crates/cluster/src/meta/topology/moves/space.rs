@@ -67,7 +67,7 @@ impl DiskBytes {
 }
 
 impl NodeCapacity {
-    /// Stands in for the report of a node that cannot measure: its space is unlimited, and its replicas are whole and empty.
+    /// Stands in for the report of a node that was not asked: its space is unlimited, and its replicas are whole and empty.
     pub fn unchecked(topology: &Topology, node: u32) -> NodeCapacity {
         let placed = topology.placements.iter().filter(|(_, at)| at.voters.contains(&node));
         let whole = placed.map(|(shard, _)| (*shard, DiskBytes::default())).collect();

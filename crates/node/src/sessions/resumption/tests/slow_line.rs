@@ -65,15 +65,15 @@ impl keeper_server::Keeper for Other {
     }
 
     async fn list(&self, _: Request<wire::Holder>) -> Result<Response<wire::Copies>, Status> {
-        Err(Status::unimplemented("as in an earlier release"))
+        Err(Status::unimplemented("this test makes no such call"))
     }
 
     async fn count(&self, _: Request<wire::Ended>) -> Result<Response<wire::Counted>, Status> {
-        Err(Status::unimplemented("as in an earlier release"))
+        Err(Status::unimplemented("this test makes no such call"))
     }
 
     async fn evict(&self, _: Request<wire::Eviction>) -> Result<Response<wire::Nothing>, Status> {
-        Err(Status::unimplemented("as in an earlier release"))
+        Err(Status::unimplemented("this test makes no such call"))
     }
 }
 

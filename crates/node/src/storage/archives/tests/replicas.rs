@@ -11,7 +11,6 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::locks::Locked as _;
-use crate::storage::archives::comparison::can_replace;
 use crate::storage::archives::gaps::Repair;
 use crate::storage::archives::replica::Replica;
 
@@ -267,16 +266,6 @@ async fn a_node_that_has_not_opened_its_archive_does_not_deny_having_one() {
     for (shard, code) in [(1, tonic::Code::Unavailable), (2, tonic::Code::NotFound)] {
         assert_eq!(archives.own_replica(shard, NodeId(1)).await.err().unwrap().code(), code);
     }
-}
-
-#[tokio::test]
-async fn by_lists_a_damaged_replica_does_not_give_way_to_one_that_has_less() {
-    let nodes = [Node::with(1, 1..=25).await, Node::damaged(2, &[3]).await, Node::with(3, 25..=25).await];
-    nodes[1].check().await;
-
-    let all = replicas(&nodes.each_ref()).await;
-    let replaces = [0, 1, 2].map(|new| [0, 1, 2].map(|old| can_replace(&all[new].has, &all[old].has)));
-    assert_eq!(replaces, [[true, true, true], [false, true, true], [false, false, true]]);
 }
 
 #[tokio::test]

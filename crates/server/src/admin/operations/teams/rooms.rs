@@ -90,7 +90,7 @@ fn title_of(room: &BareJid) -> String {
 }
 
 /// The caller expects a new room. In a used one, the group would read the messages of others. An unused room passes, because a
-/// failed attempt leaves one behind. The home of an older version calls no room unused.
+/// failed attempt leaves one behind.
 async fn check_unused(rooms: &dyn Rooms, room: &BareJid) -> Result<(), AdminError> {
     let (_, answer) = rooms.send(room.as_str(), ServiceRequest::CheckForTeam).await?;
     if answer.is_none_or(|answer| answer.attribute("unused").is_none()) {

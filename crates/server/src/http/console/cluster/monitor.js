@@ -14,7 +14,7 @@ import { badge } from "../ui/widgets.js";
  * @property {number} rooms
  * @property {number | null} disk_free
  * @property {Record<string, string>} alarms
- * @property {number} counted_ms When the node read the following counters. 0 if its version has none.
+ * @property {number} counted_ms When the node read the following counters.
  * @property {number} stanzas
  * @property {number} commits
  * @property {number} commit_micros
@@ -59,8 +59,8 @@ import { badge } from "../ui/widgets.js";
  * @property {NodeLine[]} nodes
  * @property {RaftGroup[]} groups
  * @property {number | null} last_backup
- * @property {number | null} [last_verified] An older node reports neither this nor the moves.
- * @property {Move[]} [moves]
+ * @property {number | null} last_verified
+ * @property {Move[]} moves
  * @property {number} moves_pending
  * @property {number} told_by
  * @property {number} time

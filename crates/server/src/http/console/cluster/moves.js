@@ -13,7 +13,7 @@ const ROWS_MAX = 16;
 const STAGES = ["begun", "blocked", "due", "waiting"];
 
 /** @param {Status} status */
-export function moveList({ moves = [] }) {
+export function moveList({ moves }) {
   if (moves.length === 0) return null;
 
   const sorted = [...moves].sort((one, other) => STAGES.indexOf(one.stage) - STAGES.indexOf(other.stage));

@@ -11,7 +11,6 @@ import { button, card, empty, heading, small, table } from "../ui/widgets.js";
 import { undoHours } from "./trash.js";
 
 /**
- * During an upgrade, an older node may answer without topics and units.
  * @typedef {object} Setting
  * @property {string} key
  * @property {string} value
@@ -19,7 +18,7 @@ import { undoHours } from "./trash.js";
  * @property {string} help
  * @property {string} allowed
  * @property {boolean} writable
- * @property {string} [topic]
+ * @property {string} topic
  * @property {string} [unit]
  * @property {string} [zero_means]
  */
@@ -90,11 +89,10 @@ function period(things, setting) {
  * @param {Setting[]} settings
  */
 function topicCards(settings) {
-  const topicOf = (/** @type {Setting} */ setting) => setting.topic ?? "Cluster-wide settings";
-  const sorted = [...settings].sort((a, b) => Number(b.writable) - Number(a.writable) || topicOf(a).localeCompare(topicOf(b)));
+  const sorted = [...settings].sort((a, b) => Number(b.writable) - Number(a.writable) || a.topic.localeCompare(b.topic));
 
-  return [...new Set(sorted.map(topicOf))].map((topic) => {
-    const rows = sorted.filter((setting) => topicOf(setting) === topic).map(settingCells);
+  return [...new Set(sorted.map((setting) => setting.topic))].map((topic) => {
+    const rows = sorted.filter((setting) => setting.topic === topic).map(settingCells);
     return card(topic, table(["Setting", "Value", "Actions"], rows));
   });
 }
