@@ -58,7 +58,7 @@ persistence:
   # A storage class without a CSI driver needs ReadWriteOnce.
   accessMode: ReadWriteOncePod
 
-# "[::]", which includes IPv4, or "0.0.0.0". Empty means "[::]", unless image.tag names a version before 0.15.
+# "[::]", which includes IPv4, or "0.0.0.0". Empty means "[::]".
 # The ports c2s, c2s-tls and 7401 always take both families.
 listenAddress: ""
 
@@ -177,7 +177,6 @@ onePodPerMachine: auto
 
 # Tells each node its machine and its zone.
 topology:
-  # Turn this off for an image before 0.14.0 whose tag is not its version.
   enabled: true
   # pod: from the pod's label. Kubernetes 1.35 and newer copy topology.kubernetes.io/zone there from the machine.
   # api: an init container reads the machine's label. The chart creates a ClusterRole that may get nodes.

@@ -52,7 +52,7 @@ spec:
           envFrom: [{configMapRef: {name: conclave}}]
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-            # [::] includes IPv4. An image before 0.15.0 needs 0.0.0.0 if the kernel has no IPv6.
+            # [::] includes IPv4.
             - {name: CONCLAVE_PEER_LISTEN, value: "[::]:7400"}
             - {name: CONCLAVE_PEER_ADVERTISE, value: "$(POD_NAME).conclave-peers:7400"}
             # The first three pods, also when there are more.
@@ -63,7 +63,7 @@ spec:
             - {name: CONCLAVE_KEY, value: /run/secrets/conclave/tls/tls.key}
             - {name: CONCLAVE_HTTP, value: "[::]:9222"}
             - {name: CONCLAVE_LOG_FORMAT, value: json}
-            # An image before 0.14.0 does not start with these two. A pod has the zone of its machine from Kubernetes 1.35 on.
+            # A pod has the zone of its machine from Kubernetes 1.35 on.
             - {name: CONCLAVE_MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: CONCLAVE_ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
           ports:

@@ -77,14 +77,11 @@ resources: {requests: {storage: {{ .size }}}}
 {{- toJson $ports }}
 {{- end }}
 
-{{/* Empty if not. A forwarder before 0.21 has no metrics, and does not start with --http. */}}
+{{/* Empty if not. */}}
 {{- define "conclave.scrapesForwarder" -}}
-{{- $isOlder := regexMatch "^v?0\\.(1?[0-9]|20)([^0-9]|$)" (toString .Values.image.tag) }}
-{{- if and (.Values.forwarder).enabled .Values.monitoring.podMonitor.enabled (not $isOlder) }}true{{ end }}
+{{- if and (.Values.forwarder).enabled .Values.monitoring.podMonitor.enabled }}true{{ end }}
 {{- end }}
 
-{{/* A program before 0.15 does not start with [::] if the kernel has no IPv6. */}}
 {{- define "conclave.listenAddress" -}}
-{{- $isOlder := regexMatch "^v?0\\.([0-9]|1[0-4])([^0-9]|$)" (toString .Values.image.tag) }}
-{{- .Values.listenAddress | default (ternary "0.0.0.0" "[::]" $isOlder) }}
+{{- .Values.listenAddress | default "[::]" }}
 {{- end }}

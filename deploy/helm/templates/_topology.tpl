@@ -4,9 +4,7 @@
 {{- range $key, $value := .Values.topology }}
   {{- $_ := set $topology $key $value }}
 {{- end }}
-{{- /* A program before 0.14 does not start with a variable that it does not know. */}}
-{{- $isOlder := regexMatch "^v?0\\.([0-9]|1[0-3])([^0-9]|$)" (toString .Values.image.tag) }}
-{{- toJson (and $topology.enabled (not $isOlder) | ternary $topology (dict "enabled" false "zoneFrom" "")) }}
+{{- toJson (ternary (dict "enabled" false "zoneFrom" "") $topology (not $topology.enabled)) }}
 {{- end }}
 
 {{/*

@@ -61,22 +61,9 @@ spec:
                   {{- else }}
                   wanted=--no-files
                   {{- end }}
-                  create() { kubectl exec "$pod" -c conclave -- conclave backup create "$@"; }
                   for pod in {{ join " " $pods }}; do
-                    help=$(create --help) || continue
-                    case $help in
-                      *--free-bytes*) flag=$wanted ;;
-                      *)
-                        {{- if $backup.files }}
-                        create --files - >"$PART" && exit
-                        {{- end }}
-                        echo "$pod runs an older version, and the backup lacks the uploaded files" >&2
-                        flag= ;;
-                    esac
-                    {{- if $backup.acceptLoss }}
-                    case $help in *--accept-loss*) flag="$flag --accept-loss" ;; esac
-                    {{- end }}
-                    create $flag - >"$PART" && exit
+                    kubectl exec "$pod" -c conclave -- \
+                      conclave backup create $wanted {{ if $backup.acceptLoss }}--accept-loss {{ end }}- >"$PART" && exit
                     # An incomplete backup is better than none, so it stays if it is undamaged.
                     if kubectl exec -i "$pod" -c conclave -- conclave backup check --accept-loss - <"$PART" >/dev/null; then
                       sync "$PART"

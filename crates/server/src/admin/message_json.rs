@@ -33,7 +33,6 @@ pub struct MessageJson {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub occupant_id: Option<String>,
     /// What the message is for. A message of any kind can carry text
-    // An older node sends none to the command.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<ContentKindName>")]
     pub content_kind: Option<String>,

@@ -71,7 +71,7 @@ fn renew(request: &CertificateRenew, node: &WhichNode, out: &mut impl Write) -> 
 
 /// Whether the command succeeds although the last order has failed.
 fn suffices(status: &CertificateStatus, request: &CertificateRenew) -> bool {
-    status.serves_clients() && (request.if_missing || status.is_renewal_due == Some(false))
+    status.serves_clients() && (request.if_missing || !status.is_renewal_due)
 }
 
 fn for_people(status: &CertificateStatus) -> String {
@@ -109,12 +109,9 @@ mod tests {
     #[test]
     fn a_failed_renewal_is_an_error_unless_the_node_says_that_none_is_due() {
         let request = CertificateRenew { new_keys: false, if_missing: false };
-        for (status, expected) in [
-            (r#"{"expires_at":1,"is_renewal_due":false}"#, true),
-            (r#"{"expires_at":1,"is_renewal_due":true}"#, false),
-            // The answer of 0.21.0.
-            (r#"{"expires_at":1}"#, false),
-        ] {
+        for (status, expected) in
+            [(r#"{"expires_at":1,"is_renewal_due":false}"#, true), (r#"{"expires_at":1,"is_renewal_due":true}"#, false)]
+        {
             assert_eq!(suffices(&serde_json::from_str(status).unwrap(), &request), expected, "{status}");
         }
     }

@@ -156,7 +156,7 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<RoomCommand>, out: &mut impl Wr
         RoomCommand::Retract(retract) => change(node, &retract, ": message retracted"),
         RoomCommand::Idle { request, destroy: false, form } => idle::list(request.days, node, &form),
         RoomCommand::Idle { request, destroy: true, form } => idle::destroy(request.days, node, &form, out),
-        RoomCommand::Destroy(destroy) => trash::with_warning(node, &destroy.room, || change(node, &destroy, " destroyed")),
+        RoomCommand::Destroy(destroy) => trash::with_advice(node, &destroy.room, || change(node, &destroy, " destroyed")),
     }?;
     out.write_all(text.as_bytes()).map_err(CliError::Output)
 }

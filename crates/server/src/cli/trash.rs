@@ -66,7 +66,7 @@ fn size(line: &TrashLine) -> String {
     }
 }
 
-/// The items of one kind that had this name. An older node has none.
+/// The items of one kind that had this name. A node of 0.22.0 refuses the filter, and has none.
 fn named(node: &WhichNode, kind: &str, name: &str) -> Result<Vec<TrashLine>, CliError> {
     let (kind, name) = (Some(kind.to_owned()), Some(name.to_owned()));
     match listing::all(node, |after| TrashItems { after, kind: kind.clone(), name: name.clone(), ..TrashItems::default() }) {
@@ -106,22 +106,7 @@ fn advise(TrashLine { id, kind, seconds_left, .. }: &TrashLine) {
     complain(&format!("the {kind} waits in the trash for {hours} h: `conclave trash undo {id}`"));
 }
 
-/// Runs a command that destroys `room`, and says how to undo that, or that nothing can.
-pub(super) fn with_warning<T>(
-    node: &WhichNode,
-    room: &str,
-    command: impl FnOnce() -> Result<T, CliError>,
-) -> Result<T, CliError> {
-    let output = with_advice(node, room, command)?;
-
-    let level = Feature::Trash.level();
-    if matches!(rooms_at(node, room), Err(CliError::Refused(text)) if text.contains("feature level")) {
-        complain(&format!("below feature level {level}, the cluster has no trash, so the room is erased"));
-    }
-    Ok(output)
-}
-
-/// Runs a command that may end `room`, and says how to undo that. An older cluster has no trash.
+/// Runs a command that may end `room`, and says how to undo that.
 pub(super) fn with_advice<T>(node: &WhichNode, room: &str, command: impl FnOnce() -> Result<T, CliError>) -> Result<T, CliError> {
     let newest = || rooms_at(node, room).map(|mut lines| lines.pop());
     let before = newest().map(|line| line.map(|line| line.id));

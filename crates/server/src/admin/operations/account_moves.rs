@@ -63,7 +63,7 @@ pub struct AccountImport {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub omissions: Vec<String>,
     pub warnings: Vec<String>,
-    /// The account's generation after the request. Null: it does not exist, or the node is too old to tell.
+    /// The account's generation after the request. Null: it does not exist.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub generation: Option<u64>,
     /// Whether the account comes from the trash, and so needs nothing of the file.

@@ -64,7 +64,6 @@ pub struct RoomAffiliate {
     pub reason: Option<String>,
     /// Let a ban expire after this duration, such as 30m, 2h or 7d
     #[arg(long = "for", value_name = "TIME", value_parser = positive_seconds)]
-    // Older nodes refuse a request that has this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Seconds>", description = "The number of seconds after which a ban expires")]
     pub seconds: Option<u32>,

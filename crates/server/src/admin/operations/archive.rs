@@ -51,7 +51,6 @@ pub struct RoomMessages {
     pub contains: Option<String>,
     /// Only messages of this kind: retraction, reaction, correction, marker, receipt, text, subject or other
     #[arg(long, value_name = "KIND")]
-    // Older nodes refuse a request that has this field.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<ContentKindName>")]
     pub content_kind: Option<String>,

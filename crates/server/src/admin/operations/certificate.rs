@@ -14,7 +14,7 @@ use crate::admin::identity::IdentitySummary;
 use crate::admin::startup::Starting;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Query};
 
-/// Times are in seconds since 1970. An older node omits some fields.
+/// Times are in seconds since 1970.
 #[derive(Serialize, Deserialize, PartialEq, Eq, Debug, Default)]
 #[serde(default)]
 pub struct CertificateStatus {
@@ -32,8 +32,7 @@ pub struct CertificateStatus {
     pub expires_at: Option<u64>,
     pub is_expired: bool,
     pub renews_at: Option<u64>,
-    /// Null: the node is older than 0.22.0.
-    pub is_renewal_due: Option<bool>,
+    pub is_renewal_due: bool,
     /// Whether an attempt is due or in progress.
     pub is_ordering: bool,
     /// Why the latest attempt failed.
@@ -62,7 +61,7 @@ impl CertificateStatus {
             missing_names: state.missing(&names.wanted.names, now).into_iter().collect(),
             unused_names: certificate.iter().flat_map(|certificate| &certificate.target.names - &names.wanted.names).collect(),
             is_expired: certificate.is_some() && state.valid_certificate(now).is_none(),
-            is_renewal_due: Some(state.needs_renewal(now)),
+            is_renewal_due: state.needs_renewal(now),
             expires_at: certificate.map(|certificate| certificate.validity.end.0),
             renews_at: certificate.map(|certificate| certificate.renewal().0),
             is_ordering,

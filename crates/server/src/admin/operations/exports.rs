@@ -43,7 +43,7 @@ pub struct ExportMany {
 #[derive(Serialize, Deserialize, Clone, Copy)]
 #[serde(rename_all = "snake_case")]
 pub enum ExportKind {
-    Accounts { for_ejabberd: bool, with_offline: bool },
+    Accounts { for_ejabberd: bool },
     Rooms,
 }
 
@@ -95,19 +95,17 @@ impl Operation for ExportMany {
 /// Empty if any read fails.
 async fn first_pages(kind: ExportKind, name: String, context: &AdminContext<'_>) -> Vec<Exported> {
     let pages = match kind {
-        ExportKind::Accounts { for_ejabberd, with_offline } => {
-            of_account(ExportAccount { name, for_ejabberd }, with_offline, context).await
-        }
+        ExportKind::Accounts { for_ejabberd } => of_account(ExportAccount { name, for_ejabberd }, context).await,
         ExportKind::Rooms => of_room(name, context).await,
     };
     pages.unwrap_or_default()
 }
 
 /// Asks for all pages at once, so that they share the home's read barrier.
-async fn of_account(first: ExportAccount, with_offline: bool, context: &AdminContext<'_>) -> AdminResult<Vec<Exported>> {
+async fn of_account(first: ExportAccount, context: &AdminContext<'_>) -> AdminResult<Vec<Exported>> {
     let name = first.name.clone();
     let page = |cursor: ExportCursor| UserExport { name: name.clone(), page: Some(cursor.to_string()) }.run(context);
-    let cursors = with_offline.then_some(ExportCursor::Offline).into_iter().chain(AFTER_CONTACTS);
+    let cursors = [ExportCursor::Offline].into_iter().chain(AFTER_CONTACTS);
     let further = try_join_all(cursors.map(page));
 
     let (contacts, mut pages) = try_join(first.run(context), further).await?;

@@ -30,7 +30,6 @@ pub struct FileDelete {
     pub url: String,
     /// Only show the uploader. A message can link the file of another account
     #[arg(long)]
-    // Older nodes refuse a request that has this field.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schemars(extend("example" = true, "x-logged" = true))]
     pub dry_run: bool,

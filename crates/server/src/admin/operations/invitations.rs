@@ -26,7 +26,6 @@ pub struct InvitationLine {
     /// False while the inviter is suspended or may not invite, and after the expiry
     pub usable: bool,
     /// `account` if it creates an account, `reset` if it sets a password
-    // An older node sends none of these three to the command.
     #[serde(default)]
     #[schemars(with = "String")]
     pub kind: LinkKind,

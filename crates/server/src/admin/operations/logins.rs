@@ -175,7 +175,6 @@ fn described(source: &Source) -> String {
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 pub struct InvitationMade {
     /// Names the invitation in the list, and for its withdrawal
-    // An older node sends none to the command.
     #[serde(default)]
     pub id: String,
     /// The link for the invitee's client (XEP-0401). It cannot be shown again
@@ -201,7 +200,6 @@ pub struct UserInvite {
     pub name: Option<String>,
     /// A group that the new account joins, by name or id; can be repeated
     #[arg(long = "group", value_name = "GROUP")]
-    // Older nodes refuse a request that has this field.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Vec<GroupId>", extend("example" = []))]
     #[schemars(description = "The ids of the groups that the new account joins. Requires the permission `groups` too")]

@@ -6,7 +6,6 @@ use std::net::Shutdown;
 use std::os::unix::net::UnixStream;
 
 use conclave_node::storage::backup::{BackupHeader, BackupReader, Contents};
-use conclave_xmpp::Feature;
 
 use super::check::{complain_with_advice, summary};
 use super::output::{INCOMPLETE, Output};
@@ -14,7 +13,6 @@ use super::{CreateArgs, FileOptions, is_standard, refused};
 use crate::admin::backup::{Backup, BackupSpace, BackupWithFiles, KEPT, SILENCE_MAX, Uploads};
 use crate::admin::call::{CliError, connect};
 use crate::admin::client::AdminClient;
-use crate::admin::{Reason, Refusal};
 use crate::cli::bulk::{NodeDisk, Space};
 use crate::complaint::complain;
 
@@ -27,7 +25,8 @@ pub(super) fn create(asked: &CreateArgs, out: &mut impl Write) -> Result<(), Cli
     let mut client = connect(&asked.node)?;
 
     retention.prune(file, &disk)?;
-    let uploads = request(&mut client, wanted_uploads(&asked.files, output.space(&disk)))?;
+    let uploads = wanted_uploads(&asked.files, output.space(&disk));
+    request(&mut client, uploads)?;
 
     let mut stream = client.into_stream();
     let lost = |cause: io::Error| refused(format!("lost the connection to the node: {cause}. No backup was created"));
@@ -58,8 +57,7 @@ pub(super) fn create(asked: &CreateArgs, out: &mut impl Write) -> Result<(), Cli
     let advice = match uploads {
         Uploads::Never => "to add them, back up with `--files`; in the Helm chart, set `backup.files`",
         _ if contents.files_unread > 0 => UNREAD_ADVICE,
-        _ if Feature::UnreadFileCounts.exists_at(head.feature_level) => "they have expired or were deleted meanwhile",
-        _ => "they have just expired, or no running node can read them; look for `file_failed` in the nodes' logs",
+        _ => "they have expired or were deleted meanwhile",
     };
     complain_with_advice(&contents, shortage.as_deref().unwrap_or(advice));
     retention.prune(file, &disk)?;
@@ -91,23 +89,14 @@ fn wanted_uploads(options: &FileOptions, measured: Option<Space>) -> Uploads {
     }
 }
 
-/// Asks for the backup. Returns what the node has agreed to.
-fn request(client: &mut AdminClient, uploads: Uploads) -> Result<Uploads, CliError> {
+fn request(client: &mut AdminClient, uploads: Uploads) -> Result<(), CliError> {
     let response = match uploads {
         Uploads::Never => client.ask(&Backup {})?,
         Uploads::Always => client.ask(&BackupWithFiles {})?,
         Uploads::Within(space) => client.ask(&space)?,
     };
 
-    match response {
-        Ok(_) => Ok(uploads),
-        // A package upgrade does not restart the node, and the daily backup must go on meanwhile.
-        Err(Refusal::Refused { reason: Reason::Malformed, .. }) if !matches!(uploads, Uploads::Never) => {
-            complain(&"the node runs an older version, which cannot check the space for uploaded files; restart it");
-            request(client, Uploads::Never)
-        }
-        Err(refusal) => Err(refusal.into()),
-    }
+    response.map(drop).map_err(CliError::from)
 }
 
 fn copy(from: &mut impl Read, output: &mut Output) -> Result<(BackupHeader, Contents), CliError> {

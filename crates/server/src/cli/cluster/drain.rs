@@ -177,7 +177,7 @@ impl<'a> WaitNotice<'a> {
     fn send(&self, reasons: &[String]) {
         let was_shown = self.is_shown.replace(!reasons.is_empty());
         if was_shown || !reasons.is_empty() {
-            // An older node refuses the request. That must not end the wait.
+            // A failed notice must not end the wait.
             let _ = obtain(self.which, &StopWaits { node: self.node, reasons: reasons.to_vec() });
         }
     }

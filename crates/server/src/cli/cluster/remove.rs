@@ -9,12 +9,12 @@ use super::drain::status;
 use super::polling::{Pending, Timeout, poll};
 use super::say;
 use super::wait::settled;
-use crate::admin::call::{CliError, connect, obey, obtain};
+use crate::admin::call::{CliError, obey, obtain};
 use crate::admin::cluster::ClusterStatus;
 use crate::admin::cluster::units::bytes;
+use crate::admin::identity;
 use crate::admin::operations::cluster::{PlanRemoval, RemoveAcceptingLoss, RemoveNode};
-use crate::admin::operations::removal::{CancelRemoval, LastCopies, RemovalPlan, tolerance_warning};
-use crate::admin::{Reason, Refusal, identity};
+use crate::admin::operations::removal::{CancelRemoval, RemovalPlan, tolerance_warning};
 use crate::args::WhichNode;
 use crate::cli::question::confirm;
 
@@ -54,7 +54,7 @@ pub(super) fn remove(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Wr
     if asked.dry_run {
         return dry_run(asked, which, out);
     }
-    let Clearance { plan, accepts_loss } = await_clearance(asked, which, out)?;
+    let plan = await_clearance(asked, which, out)?;
     warn(&plan, out)?;
     let is_confirmed = plan.ends_tolerance && is_confirmed(asked)?;
 
@@ -63,7 +63,7 @@ pub(super) fn remove(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Wr
     let has_left = || identity::removed(&dir) == Some(number);
     let said = format!("node {number} is being removed; delete its directory when `conclave cluster status` no longer lists it");
     let request = RemoveNode { node: number, is_confirmed };
-    let accepted = if accepts_loss { obtain(which, &RemoveAcceptingLoss(request)) } else { obtain(which, &request) };
+    let accepted = if asked.accept_loss { obtain(which, &RemoveAcceptingLoss(request)) } else { obtain(which, &request) };
     match (accepted.and_then(|_| say(out, &said)), wait) {
         // The removal succeeded, but the node exited before it answered. That can happen if it had no replicas to hand over.
         (Err(_), _) if has_left() => {}
@@ -86,9 +86,7 @@ fn is_confirmed(asked: &ClusterRemove) -> Result<bool, CliError> {
 
 fn dry_run(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let number = asked.node;
-    let too_old =
-        || CliError::Refused("this node runs an older version, which cannot plan a removal; upgrade it first".to_owned());
-    let plan = ask_plan(number, which)?.ok_or_else(too_old)?;
+    let plan = ask_plan(number, which)?;
 
     plan.moves.iter().try_for_each(|line| say(out, line))?;
     warn(&plan, out)?;
@@ -102,24 +100,13 @@ fn dry_run(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Write) -> Re
     }
 }
 
-/// A removal that may begin.
-struct Clearance {
-    plan: RemovalPlan,
-    /// False for an older node, which lacks that request.
-    accepts_loss: bool,
-}
-
 /// Waits until the removal may begin. Fails at once if waiting cannot help.
-fn await_clearance(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Write) -> Result<Clearance, CliError> {
-    let look = || -> Result<Result<Clearance, Pending>, CliError> {
-        let clearance = match ask_plan(asked.node, which)? {
-            Some(plan) => Clearance { plan, accepts_loss: asked.accept_loss },
-            None => Clearance { plan: plan_for_older_node(asked.node, &status(which)?), accepts_loss: false },
-        };
-
-        let delays = delays(asked, &clearance.plan)?;
+fn await_clearance(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Write) -> Result<RemovalPlan, CliError> {
+    let look = || -> Result<Result<RemovalPlan, Pending>, CliError> {
+        let plan = ask_plan(asked.node, which)?;
+        let delays = delays(asked, &plan)?;
         if delays.is_empty() {
-            return Ok(Ok(clearance));
+            return Ok(Ok(plan));
         }
         let status = status(which)?;
         Ok(Err(Pending::new([delays, status.faults(), status.stuck_moves()].concat().join("; "), &status)))
@@ -145,18 +132,8 @@ fn delays(asked: &ClusterRemove, plan: &RemovalPlan) -> Result<Vec<String>, CliE
     Ok([vec![last.explained(number)], plan.delays.clone()].concat())
 }
 
-/// `None` if the node's version cannot plan a removal.
-fn ask_plan(number: u32, which: &WhichNode) -> Result<Option<RemovalPlan>, CliError> {
-    match connect(which)?.ask(&PlanRemoval(RemoveNode::unconfirmed(number)))? {
-        Ok(plan) => Ok(Some(plan)),
-        Err(Refusal::Refused { reason: Reason::Malformed, .. }) => Ok(None),
-        Err(refusal) => Err(refusal.into()),
-    }
-}
-
-fn plan_for_older_node(number: u32, status: &ClusterStatus) -> RemovalPlan {
-    let warning = "this node runs an older version, which checks neither the disks of the other nodes nor their free space";
-    RemovalPlan { last_copies: LastCopies::at(number, status), warnings: vec![warning.to_owned()], ..RemovalPlan::default() }
+fn ask_plan(number: u32, which: &WhichNode) -> Result<RemovalPlan, CliError> {
+    obtain(which, &PlanRemoval(RemoveNode::unconfirmed(number)))
 }
 
 fn warn(plan: &RemovalPlan, out: &mut impl Write) -> Result<(), CliError> {
@@ -178,7 +155,7 @@ fn await_end(number: u32, timeout: Timeout, which: &WhichNode, out: &mut impl Wr
         }
 
         // This fails once the node is forgotten, and while the local node restarts.
-        let plan = ask_plan(number, which).ok().flatten();
+        let plan = ask_plan(number, which).ok();
         if plan.as_ref().is_some_and(|plan| !plan.has_begun) {
             return Ok(Err(CliError::NotNow(format!("the removal of node {number} was cancelled; keep its directory"))));
         }

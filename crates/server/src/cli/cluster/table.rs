@@ -28,10 +28,7 @@ pub fn of(status: &ClusterStatus) -> String {
     line(&format!("reported by node {} at {}; last backup: {}", status.told_by, utc(status.time * 1000), backup(status)));
     line(&format!("data last verified: {}", status.last_verified.map_or_else(|| "not yet".to_owned(), |time| utc(time * 1000))));
     status.gateway.inspect(|node| line(&format!("gateway: node {node}")));
-    // An older node does not report it.
-    if !status.survives.summary.is_empty() {
-        line(wrapped(&format!("survives {}", status.survives.summary)).trim_start());
-    }
+    line(wrapped(&format!("survives {}", status.survives.summary)).trim_start());
     if status.moves_pending > 0 {
         line(&format!("replicas of {} of the shards have yet to move", status.moves_pending));
     }

@@ -179,18 +179,9 @@ impl CheckedAccounts<'_> {
     }
 
     fn note_messages(&self, jid: BareJid, user: &User, generation: Option<u64>) {
-        if self.terms.takes_direct_messages {
-            // Other servers omit an empty list. Conclave omits it also if nobody asked for messages.
-            let ends_offline = generation.is_some() && (user.offline.is_some() || !user.has_source);
-            self.receivers.locked().insert(user.name.clone(), Receiver { jid, generation, ends_offline });
-            return;
-        }
-
-        for (count, what) in [(user.archived, "personal archives"), (user.offline, "offline messages")] {
-            if count > Some(0) {
-                self.report.note(Remark::Loss, &user.name, format!("{what}, which need `conclave cluster upgrade`"));
-            }
-        }
+        // Other servers omit an empty list. Conclave omits it also if nobody asked for messages.
+        let ends_offline = generation.is_some() && (user.offline.is_some() || !user.has_source);
+        self.receivers.locked().insert(user.name.clone(), Receiver { jid, generation, ends_offline });
     }
 
     fn send(&self, user: &User, dry_run: bool) -> Result<AccountImport, Failure> {

@@ -12,12 +12,12 @@ use indicatif::ProgressBar;
 use super::folder::{self, ACCOUNTS, NewFile, check_unused};
 use super::report::{Fate, Kind, Remark, Report};
 use super::room_file::RoomWriter;
-use super::{Failure, ask, in_parallel, progress, terms};
+use super::{Failure, ask, in_parallel, progress};
 use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::account_moves::ExportAccount;
 use crate::admin::operations::accounts::{UserExport, UserList};
 use crate::admin::operations::exports::{EXPORT_NAMES_MAX, ExportKind, ExportMany, FindJoinRequests, FirstPages};
-use crate::admin::operations::room_moves::{ExportRoom, ImportTerms};
+use crate::admin::operations::room_moves::ExportRoom;
 use crate::admin::operations::rooms::RoomList;
 use crate::admin::operations::suspensions::UserLines;
 use crate::admin::operations::teams::GroupList;
@@ -65,23 +65,22 @@ impl ExportArgs {
 
 pub fn run(asked: &ExportArgs, out: &mut impl Write) -> Result<(), CliError> {
     check_unused(&asked.folder)?;
-    let terms = terms(&asked.node)?;
     let report = Report::default();
-    let ended = export(asked, &terms, &report);
+    let ended = export(asked, &report);
 
     // The report counts the files that were written before a failure too.
     let synced = folder::sync(&asked.folder);
     report.print(ended.and(synced), out)
 }
 
-fn export(asked: &ExportArgs, terms: &ImportTerms, report: &Report) -> Result<(), CliError> {
+fn export(asked: &ExportArgs, report: &Report) -> Result<(), CliError> {
     note_groups_and_bans(&asked.node, report)?;
     persistent_rooms(&asked.node, report)?;
     note_join_requests(&asked.node, report)?;
     report.check_losses(asked.accept_loss, "nothing was exported, because data would be lost")?;
 
     let disk = NodeDisk::of(&asked.node)?;
-    export_accounts(asked, terms, &disk, report)?;
+    export_accounts(asked, &disk, report)?;
     export_rooms(asked, &disk, report)?;
 
     // A client may have created a temporary room meanwhile.
@@ -160,40 +159,31 @@ fn export_each(
     })
 }
 
-fn export_accounts(asked: &ExportArgs, terms: &ImportTerms, disk: &NodeDisk, report: &Report) -> Result<(), CliError> {
+fn export_accounts(asked: &ExportArgs, disk: &NodeDisk, report: &Report) -> Result<(), CliError> {
     let accounts = listing::all(&asked.node, |after| UserLines(UserList { after, prefix: None, or_name: None }))?;
     for line in accounts.iter().filter(|line| line.suspended) {
         report.note(Remark::Warning, &line.account, "the account is suspended, which other servers ignore");
     }
 
     let names = Vec::from_iter(accounts.into_iter().map(|line| line.account));
-    let kind = ExportKind::Accounts { for_ejabberd: asked.is_for_ejabberd(), with_offline: terms.takes_direct_messages };
+    let kind = ExportKind::Accounts { for_ejabberd: asked.is_for_ejabberd() };
     export_each(asked, kind, &names, &progress::bar("exporting accounts", names.len() as u64), |name, pages| {
-        report.settle(Kind::Accounts, name, export_account(asked, terms, disk, name, pages, report)).map(drop)
+        report.settle(Kind::Accounts, name, export_account(asked, disk, name, pages, report)).map(drop)
     })
 }
 
-fn export_account(
-    asked: &ExportArgs,
-    terms: &ImportTerms,
-    disk: &NodeDisk,
-    name: &str,
-    mut pages: Pages<'_>,
-    report: &Report,
-) -> Result<(), Failure> {
+fn export_account(asked: &ExportArgs, disk: &NodeDisk, name: &str, mut pages: Pages<'_>, report: &Report) -> Result<(), Failure> {
     let mut file = NewFile::create(&asked.folder.join(ACCOUNTS), &BareJid::from_stored(name), disk)?;
     let mut page = pages.next(&ExportAccount { name: name.to_owned(), for_ejabberd: asked.is_for_ejabberd() })?;
     file.write(&page.xml)?;
 
-    if terms.takes_direct_messages {
-        let offline = pages.next(&UserExport { name: name.to_owned(), page: Some(ExportCursor::Offline.to_string()) })?;
-        if !asked.no_personal_archives {
-            // An empty list makes an import remove the messages of an earlier export, which the user has read since.
-            let is_needed = offline.xml.is_empty() && asked.reader.is_none();
-            file.write(if is_needed { "\n<offline-messages/>" } else { &offline.xml })?;
-        } else if !offline.xml.is_empty() {
-            report.note(Remark::Omission, name, WITHOUT_MESSAGES);
-        }
+    let offline = pages.next(&UserExport { name: name.to_owned(), page: Some(ExportCursor::Offline.to_string()) })?;
+    if !asked.no_personal_archives {
+        // An empty list makes an import remove the messages of an earlier export, which the user has read since.
+        let is_needed = offline.xml.is_empty() && asked.reader.is_none();
+        file.write(if is_needed { "\n<offline-messages/>" } else { &offline.xml })?;
+    } else if !offline.xml.is_empty() {
+        report.note(Remark::Omission, name, WITHOUT_MESSAGES);
     }
 
     let end = ExportPage::last(String::new()).xml;

@@ -45,7 +45,7 @@ pub fn run(UserImport { file, local }: &UserImport, node: &WhichNode, out: &mut 
             let fate = add(node, request, |note| report.note(Remark::Warning, &line, note))?;
             report.count(Kind::Accounts, fate, 1);
 
-            // The account works without it, and an older cluster stores none.
+            // The account works without it.
             if let Err(why) = add_full_name(node, account) {
                 report.note(Remark::Omission, &line, why);
             }

@@ -31,7 +31,7 @@ fn room(number: usize) -> RoomRow {
 }
 
 impl House {
-    /// Like an older node, it has no trash.
+    /// It has no trash.
     async fn answer(self, request: AdminRequest) -> Line {
         if matches!(request, AdminRequest::TrashItems(_)) {
             return AdminError::invalid("unknown request").encode();

@@ -8,9 +8,10 @@ use conclave_node::shards::inventory::Gaps;
 use conclave_node::telemetry::alarms::Alarm;
 
 use super::*;
-use crate::admin::operations::cluster::{DrainNode, GetClusterStatus};
+use crate::admin::operations::cluster::{DrainNode, GetClusterStatus, PlanRemoval};
+use crate::admin::operations::removal::{LastCopies, RemovalPlan};
 use crate::admin::safe_stop::{CanStop, DrainWhenSafe, Drains, StopVerdict};
-use crate::admin::{Accepted, AdminRequest, Refusal, SocketRequest};
+use crate::admin::{Accepted, AdminRequest, SocketRequest};
 
 const GAP: Option<Gaps> = Some(Gaps { archive_missing: true, archive_lost: false, files_missing: 0, bytes: 80_000_000 });
 
@@ -27,9 +28,9 @@ fn scripted_cluster(script: impl Fn(bool, usize) -> ClusterStatus + Send + 'stat
             AdminRequest::CanStop(asked) => {
                 CanStop::encode_output(StopVerdict { reasons: script(true, 0).against_stopping(asked.node) })
             }
-            // The command must protect last copies also where the node is too old to plan.
-            AdminRequest::PlanRemoval(_) => {
-                Refusal::Refused { reason: crate::admin::Reason::Malformed, text: String::new() }.encode()
+            AdminRequest::PlanRemoval(PlanRemoval(asked)) => {
+                let last_copies = LastCopies::at(asked.node, &script(false, 0));
+                PlanRemoval::encode_output(RemovalPlan { last_copies, ..RemovalPlan::default() })
             }
             other => {
                 drained.store(true, Ordering::Relaxed);

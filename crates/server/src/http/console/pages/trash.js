@@ -115,7 +115,7 @@ export async function deletedAccount(name) {
   try {
     return (await get("/trash", { kind: "account", name })).items[0];
   } catch (error) {
-    // A cluster below the feature level refuses the call.
+    // A node of 0.22.0 refuses the filter.
     if (isTransient(error)) throw error;
     return undefined;
   }
