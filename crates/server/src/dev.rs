@@ -52,7 +52,8 @@ const PASSWORD: &str = "password";
 
 /// The default log filter of the nodes. It omits what `conclave dev` reports itself, and warnings that do not apply to a cluster
 /// on one machine.
-const LOG: &str = "warn,conclave_raft::node=error,conclave_raft::transport=error,conclave_server::cluster=error,conclave_server::open_files=error";
+const LOG: &str = "warn,conclave_raft::node=error,conclave_raft::transport=error,\
+    conclave_node::membership=error,conclave_server::run::open_files=error";
 
 /// The log filter for nodes that are stopping.
 const LOG_QUIET: &str = "error";

@@ -10,7 +10,7 @@ use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 
-use conclave_xmpp::{Feature, Timestamp};
+use conclave_xmpp::Timestamp;
 
 use super::decide::Decided;
 use super::part::{MetaHead, Part, Records, Table};
@@ -115,16 +115,13 @@ impl Meta {
     }
 
     pub(super) fn decide_acme(&self, next: &Arc<Acme>) -> Decided {
-        self.check_level(Feature::Acme)?;
-        let next = if self.has(Feature::AcmeNames) { next.clone() } else { Arc::new(next.without_rate_limits()) };
-
-        if next == self.acme {
+        if *next == self.acme {
             return Ok((Vec::new(), MetaDone::Done));
         }
         if next.revision != self.acme.revision + 1 {
             return Err(MetaRefusal::AcmeChanged);
         }
-        Ok((vec![MetaChange::Acme(next)], MetaDone::Done))
+        Ok((vec![MetaChange::Acme(next.clone())], MetaDone::Done))
     }
 }
 

@@ -45,7 +45,7 @@ impl AuditedAction<'_> {
 
     /// Replaces the row's texts by what is known after the action.
     pub fn described_as(mut self, text: AuditText<'_>) -> Self {
-        self.row.action = escaped(&text.action(self.inner.meta().topology().feature_level()));
+        self.row.action = escaped(&text.action());
         self.row.arguments = escaped(text.arguments);
         self.row = self.row.truncated();
         self

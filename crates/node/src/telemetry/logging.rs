@@ -87,15 +87,15 @@ fn set(directives: &str) -> Result<(), String> {
 /// - openraft is off, because it reports a stopped group as a disk failure. A group's owner logs real disk failures.
 /// - Other libraries log only from `info` up, because h2 and others log every frame below that.
 fn targets(directives: &str) -> Targets {
-    let all = with_moved_targets(&with_parts_of_the_server(directives));
+    let all = with_parts_of_the_server(directives);
     let (named, bare): (Vec<&str>, Vec<&str>) = all.split(',').partition(|directive| directive.contains('='));
     let level = bare.last().and_then(|level| level.parse().ok()).unwrap_or(LevelFilter::OFF);
     let usual = format!("{},conclave={level},sled=warn,openraft=off", level.min(LevelFilter::INFO));
     [vec![usual.as_str()], named].concat().join(",").parse().unwrap_or_default()
 }
 
-/// Copies each log directive for `conclave_server` to the targets `conclave_node` and `conclave_streams`. In version 0.1.0, the
-/// code of those two crates logged as `conclave_server`.
+/// Copies each log directive for `conclave_server` to the targets `conclave_node` and `conclave_streams`. To an operator, the
+/// three crates are one server.
 fn with_parts_of_the_server(directives: &str) -> String {
     let parts = |directive: &str| {
         let rest = directive.strip_prefix("conclave_server")?;
@@ -103,79 +103,6 @@ fn with_parts_of_the_server(directives: &str) -> String {
     };
     let more: String = directives.split(',').filter_map(parts).collect();
     format!("{directives}{more}")
-}
-
-/// The log targets that were renamed after version 0.6.0, as pairs of old name and current name.
-const MOVED: &[(&str, &str)] = &[
-    ("conclave_node::alarms", "conclave_node::telemetry::alarms"),
-    ("conclave_node::archives", "conclave_node::storage::archives"),
-    ("conclave_node::archives::fetching", "conclave_node::storage::archives::repair"),
-    ("conclave_node::archives::freeing", "conclave_node::storage::archives::cleanup"),
-    ("conclave_node::delivery", "conclave_node::shards::delivery"),
-    ("conclave_node::edge_task", "conclave_node::sessions::edge_task"),
-    ("conclave_node::home_terms", "conclave_node::shards::home_terms"),
-    ("conclave_node::journal", "conclave_node::sessions::resumption"),
-    ("conclave_node::journal::bequeathing", "conclave_node::sessions::resumption::migration"),
-    ("conclave_node::journal::telling", "conclave_node::sessions::resumption::replication"),
-    ("conclave_node::letters", "conclave_node::sessions::letters"),
-    ("conclave_node::letters", "conclave_node::shards::letters"),
-    ("conclave_node::listening", "conclave_node::listeners"),
-    ("conclave_node::logging", "conclave_node::telemetry::logging"),
-    ("conclave_node::membership::account_invitations", "conclave_node::accounts::invitations"),
-    ("conclave_node::membership::accounts", "conclave_node::accounts"),
-    ("conclave_node::membership::directory_names", "conclave_node::accounts::directory_names"),
-    ("conclave_node::membership::entering", "conclave_node::membership::join"),
-    ("conclave_node::membership::entering::locating", "conclave_node::membership::join::rediscovery"),
-    ("conclave_node::membership::entering::seeking", "conclave_node::membership::join::discovery"),
-    ("conclave_node::membership::governing", "conclave_node::membership::leader_duties"),
-    ("conclave_node::membership::lockouts", "conclave_node::accounts::lockouts"),
-    ("conclave_node::membership::opening", "conclave_node::membership::startup"),
-    ("conclave_node::membership::outside_logins", "conclave_node::accounts::outside_logins"),
-    ("conclave_node::membership::own_accounts", "conclave_node::sessions::registration::own_accounts"),
-    ("conclave_node::membership::registering", "conclave_node::membership::registration"),
-    ("conclave_node::membership::teams", "conclave_node::accounts::teams"),
-    ("conclave_node::probes", "conclave_node::shards::probes"),
-    ("conclave_node::shard_task", "conclave_node::shards::shard_task"),
-    ("conclave_node::shard_task::following", "conclave_node::shards::shard_task::commits"),
-    ("conclave_node::shards::moves", "conclave_node::membership::moves"),
-    ("conclave_node::space", "conclave_node::storage::space"),
-    ("conclave_node::storage::archives::fetch", "conclave_node::storage::archives::repair"),
-    ("conclave_raft::state::pending", "conclave_raft::state::leftovers"),
-    ("conclave_raft::transport::greeting", "conclave_raft::transport::handshake"),
-    ("conclave_server::admin::tokens", "conclave_server::admin::operations::tokens"),
-    ("conclave_server::admin::upkeep", "conclave_server::admin::operations::upkeep"),
-    ("conclave_server::api", "conclave_server::http::api"),
-    ("conclave_server::api", "conclave_server::http::listener"),
-    ("conclave_server::api::serving", "conclave_server::http::api::service"),
-    ("conclave_server::drain", "conclave_server::run::drain"),
-    ("conclave_server::http::api::work", "conclave_server::admin::operations::rooms::combined"),
-    ("conclave_server::notify", "conclave_server::run::notify"),
-    ("conclave_server::open_files", "conclave_server::run::open_files"),
-    ("conclave_streams::parking", "conclave_node::sessions::resumption::parking"),
-];
-
-/// Keeps log directives working after modules have moved. If a directive matches a module's old path, this adds a directive for
-/// the new path.
-fn with_moved_targets(directives: &str) -> String {
-    let mut named: Vec<_> = directives.split(',').filter_map(|directive| directive.split_once('=')).collect();
-    // If two directives have the same target, the later one wins. So sort shorter paths first, to let a module override its
-    // parent. The user's original directives are appended last, and override all generated ones.
-    named.sort_by_key(|(target, _)| target.len());
-    let mut all = Vec::new();
-    for (target, level) in named {
-        for (former, present) in MOVED {
-            if let Some(rest) = target.strip_prefix(former) {
-                all.push(format!("{present}{rest}={level}"));
-            } else if former.starts_with(target)
-                && !present.starts_with(target)
-                && !MOVED.iter().any(|(parent, _)| target.starts_with(parent))
-            {
-                all.push(format!("{present}={level}"));
-            }
-        }
-    }
-    all.push(directives.to_owned());
-    all.join(",")
 }
 
 #[cfg(test)]
@@ -188,33 +115,6 @@ mod tests {
         assert_eq!(all("info,sled=off"), "info,sled=off");
         assert_eq!(all("conclave_server=debug"), "conclave_server=debug,conclave_node=debug,conclave_streams=debug");
         assert!(all("conclave_server::cluster=trace").contains("conclave_node::membership=trace"));
-    }
-
-    #[test]
-    fn the_targets_of_released_versions_still_work() {
-        for (directives, target, is_logged) in [
-            ("info,conclave_node::shard_task=debug", "conclave_node::shards::shard_task::commits", true),
-            ("info,conclave_node::shard_task=debug", "conclave_node::shards::delivery", false),
-            ("conclave_node::journal::telling=debug", "conclave_node::sessions::resumption::replication", true),
-            ("conclave_node::archives::files=debug", "conclave_node::storage::archives::files", true),
-            ("debug,conclave_server::open_files=error", "conclave_server::run::open_files", false),
-            ("conclave_server::api=debug", "conclave_server::http::api::service", true),
-            ("conclave_server::cluster::governing=debug", "conclave_node::membership::leader_duties", true),
-            ("conclave_streams=debug", "conclave_node::sessions::resumption::parking", true),
-            ("conclave_streams::parking=off,conclave_streams=debug", "conclave_node::sessions::resumption::parking", false),
-            ("conclave_node::storage::space=off,conclave_node::space=debug", "conclave_node::storage::space", false),
-        ] {
-            assert_eq!(targets(directives).would_enable(target, &tracing::Level::DEBUG), is_logged, "{directives}: {target}");
-        }
-    }
-
-    #[test]
-    fn every_moved_target_is_a_module() {
-        for (_, present) in MOVED {
-            let module = present.trim_start_matches("conclave_").replacen("::", "/src/", 1).replace("::", "/");
-            let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(module);
-            assert!(path.is_dir() || path.with_extension("rs").is_file(), "{present} has moved again");
-        }
     }
 
     #[test]

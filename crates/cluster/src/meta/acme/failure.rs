@@ -126,16 +126,6 @@ impl Acme {
         self.rate_limits().map(|limit| limit.until)
     }
 
-    /// The record as feature level 20 stores it: the rate limit that ends first holds back the whole attempt.
-    pub(super) fn without_rate_limits(&self) -> Acme {
-        let mut acme = self.clone();
-        if let Some(failure) = &mut acme.failure {
-            failure.retry_after = failure.retry_after.max(self.ends_of_rate_limits().min().unwrap_or_default());
-            failure.rate_limits.clear();
-        }
-        acme
-    }
-
     fn rate_limits(&self) -> impl Iterator<Item = &AcmeRateLimit> {
         self.failure.iter().flat_map(|failure| &failure.rate_limits)
     }

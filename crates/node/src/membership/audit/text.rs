@@ -1,7 +1,6 @@
 //! What a row of the audit trail says.
 
 use conclave_cluster::meta::{ActorKind, AuditRow};
-use conclave_xmpp::Feature;
 
 use crate::telemetry::logging::escaped;
 
@@ -36,12 +35,8 @@ impl<'a> AuditText<'a> {
     }
 
     /// The field `action` of the row.
-    pub(super) fn action(self, feature_level: u32) -> String {
+    pub(super) fn action(self) -> String {
         let Some(id) = self.call else { return self.sentence.to_owned() };
-        // An older node would list the sentence as a part of the operation id.
-        if !Feature::AuditDescriptions.exists_at(feature_level) {
-            return id.to_owned();
-        }
 
         // Programs search the arguments, so the sentence gets only the space that they leave.
         let action = escaped(&format!("{id}{SEPARATOR}{}", self.sentence));
@@ -58,15 +53,15 @@ impl<'a> AuditText<'a> {
 }
 
 #[test]
-fn a_call_gets_its_sentence_only_when_all_nodes_can_list_it() {
+fn a_call_s_action_has_its_id_and_its_sentence() {
     let text = AuditText { call: Some("log_out"), sentence: "log out", arguments: "" };
-    assert_eq!([20, 21].map(|level| text.action(level)), ["log_out", "log_out: log out"]);
+    assert_eq!(text.action(), "log_out: log out");
 }
 
 #[test]
 fn a_sentence_displaces_no_argument() {
     for (bytes_left, expected) in [(13, "id: äöü"), (12, "id: äö…"), (6, "id")] {
         let arguments = "a".repeat(AuditRow::TEXT_BYTES_MAX - bytes_left);
-        assert_eq!(AuditText { call: Some("id"), sentence: "äöü", arguments: &arguments }.action(21), expected);
+        assert_eq!(AuditText { call: Some("id"), sentence: "äöü", arguments: &arguments }.action(), expected);
     }
 }

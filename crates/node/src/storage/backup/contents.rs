@@ -7,12 +7,8 @@ use conclave_accounts::files::FileStage;
 use conclave_cluster::meta::{Meta, is_account, is_room};
 use conclave_cluster::shard::stored_files::file_in;
 use conclave_raft::GroupId;
-use conclave_xmpp::Feature;
 
-use super::{
-    ArchiveChunk, BackupError, BackupReader, BackupSection, FORMAT, FORMAT_WITH_CHAINED_CHECKSUMS, FORMAT_WITHOUT_ARCHIVES,
-    FilePiece, META, wire,
-};
+use super::{ArchiveChunk, BackupError, BackupReader, BackupSection, FORMAT, FilePiece, META, wire};
 use crate::planted::{self, Bug};
 
 /// Describes the cluster that was backed up, and the program that wrote the backup.
@@ -20,6 +16,7 @@ use crate::planted::{self, Bug};
 pub struct BackupHeader {
     /// The version of the program that wrote the backup.
     pub version: String,
+    /// The level of the stored data. In a salvage of old directories, it is lower than any at which this version serves.
     pub feature_level: u32,
     /// When the backup started, in seconds since 1970.
     pub time: u64,
@@ -75,14 +72,7 @@ impl BackupHeader {
     pub(super) fn to_wire(&self) -> wire::Head {
         let BackupHeader { version, feature_level, time, cluster, domain, service_domain, shards, salvaged } = self.clone();
         let shards = shards.into();
-        let format = if Feature::SeparateBackupHashes.exists_at(feature_level) {
-            FORMAT
-        } else if Feature::Archives.exists_at(feature_level) {
-            FORMAT_WITH_CHAINED_CHECKSUMS
-        } else {
-            FORMAT_WITHOUT_ARCHIVES
-        };
-        wire::Head { format, version, feature_level, time, cluster, domain, service_domain, shards, salvaged }
+        wire::Head { format: FORMAT, version, feature_level, time, cluster, domain, service_domain, shards, salvaged }
     }
 
     pub(super) fn from_wire(head: wire::Head) -> Option<BackupHeader> {

@@ -47,14 +47,11 @@ mod wire {
 /// The first bytes of every backup file.
 const MAGIC: [u8; 16] = *b"conclave backup\n";
 
-/// The highest backup format version that this program reads and writes.
+/// The backup format version that this program writes, at any feature level. It reads all lower ones too.
 const FORMAT: u32 = 3;
 
 /// The last backup format version in which each checksum covers all bytes before it.
 const FORMAT_WITH_CHAINED_CHECKSUMS: u32 = 2;
-
-/// The backup format version for clusters without room archives. Versions of Conclave that predate archives can read it.
-const FORMAT_WITHOUT_ARCHIVES: u32 = 1;
 
 /// The length of the SHA-256 checksum that ends each part of the backup file.
 const DIGEST_BYTES: usize = 32;

@@ -3,8 +3,9 @@
 use std::io;
 
 use bytes::Bytes;
+use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_raft::{GroupId, Pair, ProgressCounter};
-use conclave_xmpp::Feature;
+use prost::Message as _;
 use sha2::{Digest, Sha256};
 
 use super::*;
@@ -12,7 +13,7 @@ use super::*;
 pub(super) fn head() -> BackupHeader {
     BackupHeader {
         version: "9.8.7".to_owned(),
-        feature_level: Feature::SeparateBackupHashes.level(),
+        feature_level: FEATURE_LEVEL,
         time: 5,
         cluster: "c".to_owned(),
         domain: "example.org".to_owned(),
@@ -20,6 +21,10 @@ pub(super) fn head() -> BackupHeader {
         shards: 2,
         salvaged: false,
     }
+}
+
+fn old_head() -> BackupHeader {
+    BackupHeader { feature_level: 1, ..head() }
 }
 
 fn pairs(kind: &str, count: usize) -> Vec<Pair> {
@@ -37,6 +42,29 @@ fn written(head: &BackupHeader) -> Vec<u8> {
     // More than one part.
     writer.group(GroupId(2), 9, pairs("room/", 400).into_iter().map(Ok)).unwrap();
     writer.end().unwrap()
+}
+
+/// The same backup as older releases wrote it: each checksum covers all bytes before it, and the end has no hash.
+fn in_old_format(format: u32, head: &BackupHeader) -> Vec<u8> {
+    let new = written(head);
+    let mut old = MAGIC.to_vec();
+
+    for framed in parts(&new).into_iter().skip(1) {
+        let mut part = wire::Part::decode(&framed[4..framed.len() - DIGEST_BYTES]).unwrap();
+        match &mut part.part {
+            Some(wire::part::Part::Head(first)) => first.format = format,
+            Some(wire::part::Part::End(end)) => end.hash.clear(),
+            _ => {}
+        }
+
+        let bytes = part.encode_to_vec();
+        old.extend(u32::try_from(bytes.len()).unwrap().to_be_bytes());
+        old.extend(bytes);
+
+        let checksum = Sha256::digest(&old);
+        old.extend_from_slice(&checksum[..]);
+    }
+    old
 }
 
 fn read(bytes: &[u8]) -> Result<(BackupHeader, Contents), BackupError> {
@@ -65,9 +93,8 @@ fn what_is_written_is_read() {
 
 #[test]
 fn every_flipped_bit_and_every_cut_is_found() {
-    for feature_level in [1, head().feature_level] {
-        assert_faults_are_found(written(&BackupHeader { feature_level, ..head() }));
-    }
+    assert_faults_are_found(written(&head()));
+    assert_faults_are_found(in_old_format(1, &old_head()));
 }
 
 fn assert_faults_are_found(whole: Vec<u8>) {
@@ -110,16 +137,20 @@ fn every_missing_repeated_or_swapped_part_is_found() {
 }
 
 #[test]
-fn an_old_program_can_verify_each_header_and_all_parts_of_its_own_levels() {
-    let is_chained = |bytes: &[u8]| {
-        let (before, checksum) = bytes.split_at(bytes.len() - DIGEST_BYTES);
-        Sha256::digest(before)[..] == *checksum
-    };
-    assert!(is_chained(&parts(&written(&head()))[..2].concat()));
+fn an_old_program_can_verify_each_header() {
+    let header = parts(&written(&head()))[..2].concat();
+    let (before, checksum) = header.split_at(header.len() - DIGEST_BYTES);
+    assert_eq!(&Sha256::digest(before)[..], checksum);
+}
 
-    let old = BackupHeader { feature_level: head().feature_level - 1, ..head() };
-    assert_eq!([old.to_wire().format, head().to_wire().format], [2, 3]);
-    assert!(is_chained(&written(&old)));
+#[test]
+fn data_of_an_old_level_is_written_in_the_newest_format_and_read_in_all() {
+    assert_eq!(old_head().to_wire().format, FORMAT);
+
+    let (_, contents) = read(&written(&head())).unwrap();
+    for backup in [written(&old_head()), in_old_format(1, &old_head()), in_old_format(2, &old_head())] {
+        assert_eq!(read(&backup).unwrap(), (old_head(), contents.clone()));
+    }
 }
 
 #[test]

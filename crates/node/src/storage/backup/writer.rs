@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 
 use super::checksums::Checksums;
 use super::contents::BackupHeader;
-use super::{FilePiece, MAGIC, META, wire};
+use super::{FORMAT, FilePiece, MAGIC, META, wire};
 use wire::part::Part;
 
 /// The mean size of a part with pairs or records. Each part has its own checksum, so small parts help to locate damage.
@@ -68,10 +68,8 @@ impl<W: Write> Writer<W> {
             boundaries: Boundaries::default(),
         };
 
-        let head = head.to_wire();
-        let format = head.format;
-        writer.put(Part::Head(head))?;
-        writer.checksums.follow_format(format);
+        writer.put(Part::Head(head.to_wire()))?;
+        writer.checksums.follow_format(FORMAT);
         Ok(writer)
     }
 
