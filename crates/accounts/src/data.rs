@@ -42,7 +42,7 @@ pub struct AccountData {
     /// The PEP items and the private XML, by node and id.
     pub items: SharedMap<(Arc<str>, Arc<str>), Item>,
     /// The JIDs that have subscribed explicitly to a PEP node, by node and account. Each list has the oldest first, and is never
-    /// empty. Below feature level 15 it has one JID.
+    /// empty.
     pub subscribers: SharedMap<(Arc<str>, BareJid), Arc<[Jid]>>,
     /// The rooms of the account's teams whose bookmarks are settled. Since feature level 19.
     pub team_bookmarks: SharedMap<BareJid, BookmarkOrigin>,

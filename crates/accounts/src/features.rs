@@ -133,12 +133,11 @@ fn check_name(payload: &Element, name: &str) -> Result<(), StanzaError> {
     if payload.name() == name { Ok(()) } else { Err(bad_request(format!("the payload of this request must be <{name}/>"))) }
 }
 
-fn parse_jid(decision: &Decision, text: &str) -> Result<Jid, StanzaError> {
-    Jid::parse_at(text, decision.at.feature_level)
-        .map_err(|cause| StanzaError::new(Condition::JidMalformed).text(cause.to_string()))
+fn parse_jid(text: &str) -> Result<Jid, StanzaError> {
+    Jid::parse_lenient(text).map_err(|cause| StanzaError::new(Condition::JidMalformed).text(cause.to_string()))
 }
 
 /// The attribute `jid` of `element`.
-fn jid_of(decision: &Decision, element: &Element) -> Result<Jid, StanzaError> {
-    parse_jid(decision, element.attribute("jid").ok_or_else(|| bad_request(format!("<{}/> must have a jid", element.name())))?)
+fn jid_of(element: &Element) -> Result<Jid, StanzaError> {
+    parse_jid(element.attribute("jid").ok_or_else(|| bad_request(format!("<{}/> must have a jid", element.name())))?)
 }

@@ -99,7 +99,6 @@ pub(crate) struct AccountQuery<'a> {
     pub is_online: bool,
     pub payloads: &'a Payloads<'a>,
     pub now: Timestamp,
-    pub feature_level: u32,
 }
 
 impl AccountQuery<'_> {
@@ -125,7 +124,6 @@ impl BoundSessions {
         directory: &dyn AccountDirectory,
         payloads: &Payloads,
         now: Timestamp,
-        feature_level: u32,
     ) -> Result<QueryOutcome, StanzaError> {
         let (feature, payload) = features::handling(request)?;
         let account = &request.account;
@@ -138,6 +136,6 @@ impl BoundSessions {
         };
         let is_online = self.of(account).any(|bound| bound.is_available());
         let get = feature.get.ok_or_else(|| StanzaError::new(Condition::BadRequest).text("this request must be an IQ set"))?;
-        get(&AccountQuery { request, payload, data, is_online, payloads, now, feature_level })
+        get(&AccountQuery { request, payload, data, is_online, payloads, now })
     }
 }

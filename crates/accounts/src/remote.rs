@@ -107,14 +107,14 @@ pub fn has_status(stanza: &Stanza, code: &str) -> bool {
 }
 
 /// Replaces the seat `old` by the one that the presence names. A room can change a nick unasked, and must not become a stranger.
-fn follow_nick(seats: &mut Vec<Jid>, old: &Jid, presence: &Stanza, level: u32) {
+fn follow_nick(seats: &mut Vec<Jid>, old: &Jid, presence: &Stanza) {
     let Some(place) = seats.iter().position(|seat| seat.is_same(old)) else { return };
     seats.remove(place);
 
     let room = old.to_bare();
     if !seats.iter().any(|seat| seat.to_bare().is_same(&room)) {
         let nick = presence.payloads().iter().find_map(|x| x.child("item", ns::MUC_USER)?.attribute("nick"));
-        let new = nick.and_then(|nick| Jid::parse_at(&format!("{room}/{nick}"), level).ok());
+        let new = nick.and_then(|nick| Jid::parse_lenient(&format!("{room}/{nick}")).ok());
         let bytes: usize = seats.iter().chain(&new).map(|seat| seat.as_str().len()).sum();
         let fits = presence::DIRECTED_REMOTE.check_len(bytes).is_ok();
         seats.push(new.filter(|_| fits).unwrap_or_else(|| old.clone()));
@@ -228,8 +228,7 @@ impl Decision {
         }
         // The session has changed its nick (XEP-0045 §7.6).
         if matches!(stanza, Stanza::Presence(_)) && has_status(stanza, "303") && has_status(stanza, "110") {
-            let level = self.at.feature_level;
-            self.change_session(&bound.session, |state| follow_nick(&mut state.directed, from, stanza, level));
+            self.change_session(&bound.session, |state| follow_nick(&mut state.directed, from, stanza));
         }
         let is_private = matches!(stanza, Stanza::Message(message) if !is_history(message));
         let delivery = if has_joined && !is_private { Delivery::Session } else { Delivery::Refusable(to.clone()) };

@@ -12,7 +12,7 @@ use conclave_accounts::features::pending::Taken;
 use conclave_accounts::features::push::PushOutcome;
 use conclave_muc::archive::Archived;
 use conclave_muc::{BackendSettings, ClockGaps, ClockTime, Context};
-use conclave_xmpp::{Feature, Timestamp};
+use conclave_xmpp::Timestamp;
 
 use crate::clocks;
 use crate::delivery::request::Request;
@@ -198,10 +198,9 @@ impl Replica {
         self.home.as_ref().map_or(self.shard.time, |home| home.time().max(self.shard.time))
     }
 
-    /// Whether the shard's time may be set back to the wall-clock time `now`. The shard's time must be ahead of `now`, and the
-    /// feature level must support rewinding.
+    /// Whether the shard's time may be set back to the wall-clock time `now`. The shard's time must be ahead of `now`.
     pub fn may_rewind(&self, now: Timestamp) -> bool {
-        clocks::is_ahead(self.time(), now) && self.settings.has(Feature::TimeRewinds)
+        clocks::is_ahead(self.time(), now)
     }
 
     /// Begins an activation as the home. If `rewinds` is true, the timestamps of new entries restart at `now`, even if the log
@@ -352,7 +351,7 @@ impl Replica {
 
     /// Whether the replica needs no tick for the next `ms` milliseconds, unless an event arrives. See [`Home::can_rest`].
     pub fn can_rest(&self, ms: u64) -> bool {
-        let is_idle = |home: &Home| home.can_rest(ms) && !home.has_lists_to_pack(&self.shard);
+        let is_idle = |home: &Home| home.can_rest(ms) && !self.shard.has_lists_to_pack();
         self.home.as_ref().is_none_or(is_idle) && !self.needs_checkpoint()
     }
 

@@ -74,7 +74,7 @@ pub struct Shard {
     pub(crate) number: u64,
     /// The newest entry's wall-clock time. It goes back only on an operator's command, never because a node's clock jumps.
     pub(crate) time: Timestamp,
-    /// The newest entry's time on the shard clock. It is 0 while the feature level is below 4.
+    /// The newest entry's time on the shard clock. Entries from before feature level 4 leave it at 0.
     pub(crate) clock: conclave_muc::ClockTime,
     pub(crate) applied: u64,
     /// The index of the last entry that changed a room's archive; 0 if no entry has done so.

@@ -93,29 +93,8 @@ pub fn check(name: &str, text: &str) -> Result<String, String> {
 /// returned it.
 pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, feature_level: u32) -> Result<(), String> {
     let needed = match (name, text) {
-        ("room_defaults" | "files_url" | "web_url", "") => None,
-        ("events" | "guarded_joins" | "guarded_messages", "") => None,
-        ("events", kinds) => kinds_named(kinds).map(EventKind::needs).max_by_key(|feature| feature.level()),
-        ("guarded_joins" | "guarded_messages", _) => Some(Feature::Guards),
-        ("files_url", _) => Some(Feature::Files),
-        (FILES_S3_DELETES, "false") => Some(Feature::KeepingDefaults),
-        ("web_url", _) => Some(Feature::WebLinks),
-        ("backend_unreachable", "allow") => Some(Feature::Guards),
-        ("shard_replicas", "5") => Some(Feature::ReplicaCount),
-        ("direct_messages", "false") => Some(Feature::DirectMessageSwitch),
-        ("activity_notices", "true") => Some(Feature::ActivityNotices),
-        ("reports_to", _) if !text.is_empty() => Some(Feature::AbuseReports),
-        ("ban_lists", lists) if !lists.is_empty() => Some(Feature::BanLists),
-        ("acme_names", names) if !names.is_empty() => Some(Feature::AcmeNames),
-        ("site_domains", domains) if !domains.is_empty() => Some(Feature::SiteOnlyRooms),
-        (MORE_SERVICE_DOMAINS, domains) if !domains.is_empty() => Some(Feature::MoreRoomDomains),
-        ("site_only_rooms", "true") => Some(Feature::SiteOnlyRooms),
-        ("undo_hours", hours) if hours != "0" => Some(Feature::Trash),
-        ("files_days", AS_ARCHIVE) => Some(Feature::KeepingDefaults),
-        ("guests", "true") => Some(Feature::Guests),
-        ("sasl_mechanisms", _) => Some(Feature::MechanismChoice),
-        ("room_defaults", _) | ("room_lock_seconds_max", "0") => Some(Feature::RoomDefaults),
-        ("accounts", "host") | ("room_creation", "world") => Some(Feature::Gateway),
+        ("events", kinds) => kinds_named(kinds).filter_map(EventKind::needs).max_by_key(|feature| feature.level()),
+        (FILES_S3_DELETES, "false") | ("files_days", AS_ARCHIVE) => Some(Feature::KeepingDefaults),
         _ => None,
     };
     if needed.is_some_and(|feature| !feature.exists_at(feature_level)) {
@@ -137,13 +116,12 @@ pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, featu
 }
 
 /// A new value as an operator has typed it, with `*` for all kinds of event spelt out as those of the cluster's feature level.
-/// Below the level of the feed, [`check_in_cluster`] refuses the value.
 pub fn spelt_out(name: &str, text: &str, feature_level: u32) -> String {
-    if name != "events" || !Feature::EventFeed.exists_at(feature_level) {
+    if name != "events" {
         return text.to_owned();
     }
 
-    let known = EventKind::ALL.into_iter().filter(|kind| kind.needs().exists_at(feature_level));
+    let known = EventKind::ALL.into_iter().filter(|kind| kind.needs().is_none_or(|feature| feature.exists_at(feature_level)));
     let all = Vec::from_iter(known.map(EventKind::as_str)).join(" ");
     Vec::from_iter(text.split_whitespace().map(|item| if item == "*" { all.as_str() } else { item })).join(" ")
 }

@@ -527,7 +527,7 @@ settings! {
     parked_bytes_max: u64 = 1_073_741_824, number(65_536..=1_610_612_736, "bytes"), Node, Phones;
     /// Timeout after which a new room that its creator has not configured is unlocked with its current configuration.
     room_lock_seconds_max: u32 = 300, number(0..=86_400, "seconds; 0 for no lock"), Service, Rooms;
-    /// Maximum number of existing rooms that one account has created, whoever owns them now. Rooms from before feature level 7 do
+    /// Maximum number of existing rooms that one account has created, whoever owns them now. Rooms without a recorded creator do
     /// not count. Admins are exempt, and existing rooms stay.
     rooms_per_account_max: usize = 100, number(0..=10_000_000, "rooms; 0 for no limit"), Service, Budgets;
     /// Maximum rate at which the sessions of one account may send stanzas to one node, and their burst. Above it, long stanzas get a

@@ -484,7 +484,7 @@ pub struct InviteToken {
     pub creator: BareJid,
     /// The version of the creator's login. Since feature level 21.
     pub login_version: u64,
-    /// Orders the token among the room's other tokens and its removals. 0 below feature level 21.
+    /// Orders the token among the room's other tokens and its removals. 0 in tokens from before feature level 21.
     pub serial: u64,
     /// When the invite token expires.
     pub until: Timestamp,

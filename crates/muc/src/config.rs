@@ -169,11 +169,18 @@ pub struct ConfigField {
     /// The field's name in the data form.
     pub var: &'static str,
     /// In a cluster without this feature, the form omits the field, as some nodes cannot read it.
-    pub needs: Feature,
+    pub needs: Option<Feature>,
     /// Given `var`, returns the field with its current value.
     pub show: fn(&'static str, &RoomConfig) -> Field,
     /// Applies a submitted value, or returns an error that says which values are allowed.
     pub set: fn(&mut RoomConfig, &Field, &Service) -> Result<(), FormError>,
+}
+
+impl ConfigField {
+    /// Whether a cluster at feature level `level` has this field.
+    pub(crate) fn exists_at(&self, level: u32) -> bool {
+        self.needs.is_none_or(|feature| feature.exists_at(level))
+    }
 }
 
 /// All fields of the room configuration form, in display order.
@@ -219,7 +226,7 @@ const NOT_SHOWN: &[ConfigField] = &[members_only::ALLOW_MEMBER_INVITES, configur
 /// Those of `fields` that the cluster's feature level supports.
 fn known(fields: &'static [ConfigField], service: &Service) -> impl Iterator<Item = &'static ConfigField> {
     let level = service.feature_level;
-    fields.iter().filter(move |field| field.needs.exists_at(level))
+    fields.iter().filter(move |field| field.exists_at(level))
 }
 
 /// The name of a field without `muc#roomconfig_`, as operators type it.

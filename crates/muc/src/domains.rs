@@ -1,7 +1,7 @@
 //! Which addresses belong to this cluster, and which to other servers.
 
 use conclave_xmpp::jid::is_same_domain;
-use conclave_xmpp::{BareJid, Feature, Jid, JidError};
+use conclave_xmpp::{BareJid, Jid, JidError};
 
 use crate::request::Service;
 
@@ -12,7 +12,7 @@ pub struct OwnDomains {
     pub accounts: BareJid,
     /// The domain of the rooms. Short names mean it, and the gateway has its own session there.
     pub rooms: BareJid,
-    /// Further domains of rooms. Only a cluster behind a host has any. Since feature level 21.
+    /// Further domains of rooms. Only a cluster behind a host has any.
     pub more_rooms: Vec<BareJid>,
     /// False if a host keeps the accounts. Their addresses are then remote.
     pub has_accounts: bool,
@@ -72,7 +72,7 @@ impl Service {
 
     /// Parses an address that a request names. One at our domains gets our spelling.
     pub(crate) fn address(&self, text: &str) -> Result<Jid, JidError> {
-        let jid = Jid::parse_at(text, self.feature_level)?;
+        let jid = Jid::parse_lenient(text)?;
         let jid = jid.spelt_like(self.domains.of_rooms().chain([&self.domains.accounts]).map(|ours| ours.as_str()));
 
         if self.domains.has_accounts && jid.domain() == self.domains.accounts.as_str() {
@@ -83,6 +83,6 @@ impl Service {
 
     /// Whether stanzas can go to remote addresses.
     pub fn has_gateway(&self) -> bool {
-        self.domains.has_gateway && self.has(Feature::Gateway)
+        self.domains.has_gateway
     }
 }

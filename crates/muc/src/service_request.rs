@@ -61,7 +61,7 @@ pub enum ServiceRequest {
     ImportRetraction(String),
     /// Take the subject from this `<message/>` of another server, or remove it.
     ImportSubject(Option<Element>),
-    /// Give a member the wish for copies of the talk, or take it away, as its file says. Since feature level 21.
+    /// Give a member the wish for copies of the talk, or take it away, as its file says.
     ImportWish {
         /// The member.
         jid: String,

@@ -1,6 +1,7 @@
 //! An affiliation holds for both spellings of its domain, and keeps the one in which it was first given.
 //!
-//! Decisions and the stanzas of a room may depend on that. What a log entry stores may not, because older nodes compare texts.
+//! Decisions and the stanzas of a room may depend on that. What a log entry stores may not, because old entries must fold
+//! as they did when nodes compared texts.
 
 use std::sync::Arc;
 

@@ -225,11 +225,6 @@ impl AccountStore {
         self.get(jid).map(|stored| stored.generation).ok_or_else(|| AccountError::Refused(AccountRefusal::Absent(jid.clone())))
     }
 
-    /// Fails while the leader of meta may be too old for requests about sources and invitations.
-    fn check_level(&self) -> Result<(), AccountError> {
-        self.meta().check_level(Feature::OutsideLogins).map_err(|refusal| AccountError::Unreachable(refusal.to_string()))
-    }
-
     pub fn meta(&self) -> Arc<Meta> {
         self.meta.borrow().clone()
     }

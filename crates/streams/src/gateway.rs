@@ -53,7 +53,7 @@ const LOOK_AGAIN: Duration = Duration::from_millis(10);
 /// How long another node may take to move a session after it has fetched the snapshot.
 const MOVING_MAX: Duration = Duration::from_secs(2);
 
-/// Makes the node a candidate for the gateway, whenever its settings and the feature level allow one.
+/// Makes the node a candidate for the gateway, whenever its settings allow one.
 pub fn start(node: &Arc<Node>, transport: Arc<Transport>) {
     let running = node.hub.gateway.task.token();
     let node = node.clone();

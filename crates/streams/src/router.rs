@@ -52,7 +52,6 @@ pub(crate) async fn deliver(requests: &mut Requests, stanza: Stanza, rooms_max: 
         Destination::Reply(answer) => requests.reply(answer),
         Destination::Room(room, stanza) => requests.ask_room(room, stanza, rooms_max).await,
         Destination::User(to, stanza) => requests.ask_user(to, stanza).await,
-        Destination::Account(request) => Box::pin(requests.ask_account(request)).await,
         Destination::Accounts(account, stanza) => requests.ask_accounts(&account, stanza).await,
         Destination::Registration(request, iq) => {
             if let Some(registrar) = registrar {

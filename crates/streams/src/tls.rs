@@ -27,7 +27,7 @@ use pem_files::PemContents;
 use unique::ClientFinished;
 
 pub use flaws::Flaws;
-pub use lifetime::{WARN_BEFORE_MAX, days_or_hours};
+pub use lifetime::days_or_hours;
 pub(crate) use pem_files::read_certificates;
 pub use renewal::Renewal;
 

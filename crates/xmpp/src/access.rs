@@ -98,7 +98,7 @@ pub fn fate(sanction: Sanction, grant: Grant) -> Fate {
 /// What decides the sanctions of a local account.
 ///
 /// A session notes the account's `login_version` at its login, and its grants store that number. So one entry in meta outdates them
-/// all. Both versions stay 0 below feature level 21.
+/// all. Both versions are 0 in records from before feature level 21.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Standing {
     /// Whether the account is suspended.

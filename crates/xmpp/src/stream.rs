@@ -219,11 +219,11 @@ impl Stream {
         }
     }
 
-    /// Announces roster versions, pre-approval, carbons in Bind2, and the server's `caps`. Does nothing for `None`.
+    /// Announces roster versions, pre-approval, carbons in Bind2, and the server's `caps`.
     #[must_use]
-    pub fn with_account_features(mut self, caps: Option<Element>) -> Stream {
+    pub fn with_account_features(mut self, caps: Element) -> Stream {
         if let Some(negotiation) = &mut self.negotiation {
-            negotiation.caps = caps;
+            negotiation.caps = Some(caps);
         }
         self
     }

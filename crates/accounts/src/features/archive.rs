@@ -92,7 +92,7 @@ fn get(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {
     }
     match ArchiveRequest::parse(query.request.iq.kind, query.payload, |_| false)? {
         Some(request) => Ok(QueryOutcome::Archive(request)),
-        None => query.result(&archive::form(query.feature_level)),
+        None => query.result(&archive::form()),
     }
 }
 
@@ -101,7 +101,7 @@ fn set(decision: &mut Decision, request: &AccountIq, prefs: &Element) -> Result<
     let list = |name| {
         let jids = || prefs.child(name, ns::MAM).into_iter().flat_map(Element::children);
         EXCEPTIONS.check_len(jids().count())?;
-        jids().map(|jid| parse_jid(decision, jid.text().trim())).collect::<Result<Vec<Jid>, StanzaError>>()
+        jids().map(|jid| parse_jid(jid.text().trim())).collect::<Result<Vec<Jid>, StanzaError>>()
     };
     let default = prefs
         .attribute("default")

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use conclave_xmpp::element::escaped_len;
-use conclave_xmpp::{BareJid, Condition, Element, ErrorKind, Feature, Jid, Limit, PresenceKind, Stanza, StanzaError, ns};
+use conclave_xmpp::{BareJid, Condition, Element, ErrorKind, Jid, Limit, PresenceKind, Stanza, StanzaError, ns};
 
 use super::subscription::Subscription;
 use super::{AccountFeature, bad_request, caps, check_name, jid_of, messages, presence, reports, subscription};
@@ -78,7 +78,7 @@ fn set(decision: &mut Decision, request: &AccountIq, payload: &Element) -> Resul
     let (before, mut after) = (decision.data(account), decision.data(account));
     let mut jids = BTreeSet::new();
     for item in payload.children().filter(|item| item.is("item", ns::BLOCKING)) {
-        jids.extend(before.blocked.as_listed(jid_of(decision, item)?.spelt_like([account.domain()])));
+        jids.extend(before.blocked.as_listed(jid_of(item)?.spelt_like([account.domain()])));
     }
 
     match payload.name() {
@@ -128,7 +128,7 @@ fn cut_off(decision: &mut Decision, account: &BareJid, after: &AccountData) {
     }
 
     // Many clients ignore a presence from the bare JID, and only the contact's home knows the resources.
-    if decision.has(Feature::BlockedPresences) && !available.is_empty() {
+    if !available.is_empty() {
         let local = seen.into_iter().filter(|jid| jid.resource().is_none() && jid.domain() == account.domain());
         decision.post(account, local.cloned(), &Content::Blocked);
     }

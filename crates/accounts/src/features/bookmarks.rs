@@ -127,7 +127,7 @@ pub(super) fn replace_all(decision: &mut Decision, account: &BareJid, list: &Ele
     // A bookmark keeps the id that a new client gave it, even if that id is not a normalised JID.
     let id_of = |room: &Element| match room.attribute("jid").filter(|id| data.item(ns::BOOKMARKS, id).is_some()) {
         Some(id) => Ok(id.to_owned()),
-        None => jid_of(decision, room).map(|jid| jid.to_bare().to_string()),
+        None => jid_of(room).map(|jid| jid.to_bare().to_string()),
     };
     let rooms = rooms.into_iter().map(|room| Ok((id_of(room)?, room))).collect::<Result<BTreeMap<String, _>, StanzaError>>()?;
 

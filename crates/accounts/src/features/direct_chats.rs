@@ -8,10 +8,10 @@ use std::ops::ControlFlow;
 use conclave_xmpp::archive::joined::{cursor_of, position_at};
 use conclave_xmpp::archive::unread::{ScanLimit, UnreadCount, scan_back};
 use conclave_xmpp::archive::{AccountMessage, ArchiveRecord, Joined, MessageSource, Placed, Retention, Wanted};
-use conclave_xmpp::{BareJid, Element, Encoded, Feature, Iq, StanzaError, ns};
+use conclave_xmpp::{BareJid, Element, Encoded, Iq, StanzaError, ns};
 
 use super::conversations::PAGE_BYTES_MAX;
-use super::{AccountFeature, bad_request, bookmarks, check_name, conversations, unavailable};
+use super::{AccountFeature, bad_request, bookmarks, check_name, conversations};
 use crate::query::AccountQuery;
 use crate::{AccountData, QueryOutcome};
 
@@ -31,9 +31,6 @@ pub struct DirectChats {
 }
 
 fn get(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {
-    if !Feature::UnreadCounts.exists_at(query.feature_level) {
-        return Err(unavailable());
-    }
     if query.payload.name() == conversations::POSITIONS {
         return conversations::positions(query);
     }

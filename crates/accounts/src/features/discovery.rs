@@ -31,28 +31,27 @@ pub(crate) fn feature(var: &str) -> Element {
 }
 
 /// The identities and features of every account.
-fn info(feature_level: u32) -> Element {
-    let roster = Feature::PepOptions.exists_at(feature_level).then_some("access-roster");
+fn info() -> Element {
     Element::new("query", ns::DISCO_INFO)
         .with_children([identity("account", "registered"), identity("pubsub", "pep")])
         .with_children(FEATURES.iter().flat_map(|of| of.of_account).map(|var| feature(var)))
-        .with_children(Feature::Search.exists_at(feature_level).then(|| feature(ns::FULLTEXT)))
-        .with_children(pep::PUBSUB_FEATURES.iter().chain(&roster).map(|name| feature(&format!("{}#{name}", ns::PUBSUB))))
+        .with_child(feature(ns::FULLTEXT))
+        .with_children(pep::PUBSUB_FEATURES.iter().map(|name| feature(&format!("{}#{name}", ns::PUBSUB))))
 }
 
 /// What an account's own sessions see. `has_push` says whether a push service can be reached.
 pub fn own_info(has_push: bool, feature_level: u32) -> Element {
-    info(feature_level)
+    info()
         .with_children(has_push.then(|| feature(ns::PUSH)))
-        .with_children(Feature::Search.exists_at(feature_level).then(search_offer))
-        .with_children(Feature::UnreadCounts.exists_at(feature_level).then(|| feature(ns::UNREAD)))
+        .with_child(search_offer())
+        .with_child(feature(ns::UNREAD))
         .with_children(Feature::RoomSearches.exists_at(feature_level).then(|| feature(ns::ROOM_SEARCH)))
 }
 
 fn get_info(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {
     let Some(node) = query.payload.attribute("node") else {
         // XEP-0030 §8: a stranger must not learn whether the account exists.
-        return if query.sees_presence() { query.result(&info(query.feature_level)) } else { Err(unavailable()) };
+        return if query.sees_presence() { query.result(&info()) } else { Err(unavailable()) };
     };
 
     let disclosed = |error| if query.sees_presence() { error } else { unavailable() };

@@ -2,8 +2,7 @@
 
 use conclave_xmpp::archive::AccountMessage;
 use conclave_xmpp::{
-    BareJid, Element, Encoded, Feature, Fragment, Jid, Message, MessageKind, Session, Stanza, StanzaError, StanzaName, Timestamp,
-    ns,
+    BareJid, Element, Encoded, Fragment, Jid, Message, MessageKind, Session, Stanza, StanzaError, StanzaName, Timestamp, ns,
 };
 
 use super::pending::Tracking;
@@ -95,8 +94,8 @@ pub(crate) fn file_received(
     }
 
     // The node of an ended session would bounce a message that is not pending.
-    let is_tracked = decision.has(Feature::PendingMessages) && (must_arrive(message) || hides_resource);
-    let may_wait = if is_tracked { archive::may_wait(message) } else { archive::is_storable(message) };
+    let is_tracked = must_arrive(message) || hides_resource;
+    let may_wait = archive::may_wait(message);
     if !may_wait && !has(&is_receiver) {
         return refuse_absent(decision, &account, from, message);
     }
@@ -112,8 +111,7 @@ pub(crate) fn file_received(
     let waits = is_fetched || (may_wait && !has(&is_receiver) && !has(&gets_carbon));
     let gets_it_now = |bound: &BoundSession| !(waits && is_fetching(bound));
 
-    // Only a pending message can wait outside the archive.
-    let is_archived = (archive::is_storable(message) && decision.data(&account).archives(from)) || (waits && !is_tracked);
+    let is_archived = archive::is_storable(message) && decision.data(&account).archives(from);
     let mut filed = FiledMessage {
         receivers: decision.sessions(&account, |bound| is_receiver(bound) && gets_it_now(bound)),
         carbons: decision.sessions(&account, |bound| gets_carbon(bound) && gets_it_now(bound)),

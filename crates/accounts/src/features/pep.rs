@@ -64,6 +64,7 @@ pub(super) const PUBSUB_FEATURES: &[&str] = &[
     "retrieve-items",
     "rsm",
     "subscribe",
+    "access-roster",
 ];
 
 /// Node names are namespaces, sometimes with a device id or a fingerprint.

@@ -60,7 +60,7 @@ pub fn service_to_enable(stanza: &Stanza) -> Option<&str> {
 }
 
 fn set(decision: &mut Decision, request: &AccountIq, payload: &Element) -> Result<Option<Element>, StanzaError> {
-    let (service, node) = (jid_of(decision, payload)?, payload.attribute("node"));
+    let (service, node) = (jid_of(payload)?, payload.attribute("node"));
     match payload.name() {
         "enable" => enable(decision, request, (service, node.unwrap_or_default().into()), payload.child("x", ns::DATA))?,
         "disable" => {

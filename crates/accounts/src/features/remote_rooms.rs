@@ -1,7 +1,7 @@
 //! The seats of sessions in the rooms of other servers and components. Since feature level 16.
 //!
 //! If stanzas of a room may be lost, the home repairs the seat (`repair`), because few clients rejoin by themselves. Where it
-//! cannot, and below feature level 21, it removes the session from the room (`removal`).
+//! cannot, it removes the session from the room (`removal`).
 
 mod archive;
 mod change;
@@ -22,7 +22,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use conclave_xmpp::jid::is_same_domain;
-use conclave_xmpp::{BareJid, Element, Feature, Jid, MessageKind, Presence, PresenceKind, Session, Stanza, ns};
+use conclave_xmpp::{BareJid, Element, Jid, MessageKind, Presence, PresenceKind, Session, Stanza, ns};
 
 use crate::remote::has_status;
 use crate::{Decision, SessionState};
@@ -185,7 +185,7 @@ impl Decision {
             let mut after = SessionState::clone(state);
 
             for (place, seat) in state.seats.iter().enumerate().filter(|(_, seat)| is_due(seat)) {
-                if seat.stage == SeatStage::Joined && self.has(Feature::SeatRepairs) && place < SEATS_MAX {
+                if seat.stage == SeatStage::Joined && place < SEATS_MAX {
                     after.seats[place] = repair::begin(self, &bound.session, seat.clone());
                 } else if seat.stage == SeatStage::Gapless {
                     notices::tell_of_missing_lines(self, &bound.session, seat);
@@ -261,7 +261,7 @@ pub(crate) fn note_sent(decision: &mut Decision, session: &Session, to: &Jid, se
     let is_remote_join = sent.kind == PresenceKind::Available && to.resource().is_some() && decision.at.directory.is_remote(to);
     let password = join.and_then(|join| join.child("password", ns::MUC)).map(Element::text);
     let Some(password) = password.filter(|password| (1..=PASSWORD_BYTES_MAX).contains(&password.len())) else { return };
-    if !is_remote_join || !decision.has(Feature::SeatRepairs) {
+    if !is_remote_join {
         return;
     }
 
@@ -290,7 +290,7 @@ fn follow_client(state: &mut SessionState, to: &Jid, kind: PresenceKind, is_join
 /// Follows a remote stanza to a session. Returns whether the client may get it.
 pub(crate) fn note_received(decision: &mut Decision, from: &Jid, to: &Jid, stanza: &Stanza) -> bool {
     let session = to.to_full().and_then(|to| decision.state.holder(&to)).map(|bound| bound.session.clone());
-    let Some(session) = session.filter(|_| decision.has(Feature::RemoteRooms)) else { return true };
+    let Some(session) = session else { return true };
 
     if own_lines::takes_answer(decision, &session, from, stanza) {
         return false;
@@ -328,7 +328,7 @@ fn follow_room(decision: &mut Decision, session: &Session, from: &Jid, stanza: &
         let asked = state.directed.iter().rfind(|to| is_occupant_of(to, from));
         match (sign, asked) {
             (Sign::OwnPresence, Some(_)) => record(decision, session, from, seated, 0),
-            // The room sends no status 110, or the session has joined below feature level 16.
+            // The room sends no status 110, or the session has joined before feature level 16.
             (Sign::Talk, Some(asked)) => record(decision, session, asked, Joined, 0),
             _ => {}
         }
@@ -356,9 +356,7 @@ fn follow_room(decision: &mut Decision, session: &Session, from: &Jid, stanza: &
         // No limit applies, because a later repair must not undo a kick.
         (Joined, Sign::OwnLeave) => record(decision, session, &seat.occupant, Left, changes),
         // A user who is out needs no notice of missing lines.
-        (Gapless, Sign::OwnLeave) if decision.has(Feature::SeatRepairs) => {
-            record(decision, session, &seat.occupant, Left, changes)
-        }
+        (Gapless, Sign::OwnLeave) => record(decision, session, &seat.occupant, Left, changes),
         _ => {}
     }
     true
@@ -386,7 +384,7 @@ fn sign_of(stanza: &Stanza) -> Option<Sign> {
 }
 
 fn new_seat(decision: &Decision, occupant: &Jid, stage: SeatStage) -> SeatAbroad {
-    let cursor = (stage == SeatStage::Joined && decision.has(Feature::SeatRepairs)).then(|| Cursor::at(decision.at.now));
+    let cursor = (stage == SeatStage::Joined).then(|| Cursor::at(decision.at.now));
     SeatAbroad {
         occupant: occupant.clone(),
         stage,

@@ -5,7 +5,7 @@
 pub mod listing;
 mod message;
 
-use conclave_xmpp::{BareJid, Element, Feature, Jid, ns};
+use conclave_xmpp::{BareJid, Element, Jid, ns};
 
 use super::jid_of;
 use crate::{Content, Decision};
@@ -61,15 +61,11 @@ pub enum Audience {
 
 /// Notes the reports in `<block/>`. The decision must not have the new blocks yet.
 pub(super) fn collect(decision: &mut Decision, account: &BareJid, block: &Element) {
-    if !decision.has(Feature::AbuseReports) {
-        return;
-    }
-
     let mut blocked = decision.data(account).blocked;
     for item in block.children().filter(|item| item.is("item", ns::BLOCKING)) {
         let Some(element) = item.child("report", ns::REPORTING).or(item.child("report", ns::REPORTING_OLD)) else { continue };
 
-        let jid = jid_of(decision, item).ok().map(|jid| jid.spelt_like([account.domain()]));
+        let jid = jid_of(item).ok().map(|jid| jid.spelt_like([account.domain()]));
         let new = jid.filter(|jid| !blocked.blocks(account, [jid]) && jid.to_bare() != *account);
         match new.and_then(|jid| Report::parse(account, jid, element)) {
             Some(report) => {

@@ -155,7 +155,7 @@ fn set(decision: &mut Decision, request: &AccountIq, query: &Element) -> Result<
     let (Some(item), None) = (items.next(), items.next()) else {
         return Err(bad_request("a roster set must have exactly one item"));
     };
-    let (account, jid) = (&request.account, jid_of(decision, item)?);
+    let (account, jid) = (&request.account, jid_of(item)?);
     if jid.resource().is_some() {
         return Err(bad_request(format!("a contact must be a bare JID, but {jid} has a resource")));
     }

@@ -3,7 +3,7 @@
 //! Clients match presences to items by their text, and the contact's server may accept only its own spelling. So the item takes
 //! the spelling in which that server sends presences.
 
-use conclave_xmpp::{BareJid, Feature, Jid, PresenceKind, Stanza};
+use conclave_xmpp::{BareJid, Jid, PresenceKind, Stanza};
 
 use super::roster::{self, Contact};
 use crate::{AccountData, DataChange, Decision};
@@ -17,7 +17,7 @@ impl AccountData {
 
 /// `contact` as the account's roster or an open request spells it, if they have it.
 pub(crate) fn as_listed(decision: &Decision, account: &BareJid, contact: &BareJid) -> BareJid {
-    if !contact.is_internationalised() || !decision.has(Feature::WiderAddresses) {
+    if !contact.is_internationalised() {
         return contact.clone();
     }
 

@@ -9,7 +9,7 @@ mod presences;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Feature, Nick};
+use conclave_xmpp::{BareJid, Nick};
 
 use crate::{AccountData, Decision, FullName};
 pub use bookmarks::BookmarkOrigin;
@@ -86,5 +86,5 @@ impl Decision {
 }
 
 fn may_add(decision: &Decision) -> bool {
-    decision.has(Feature::Teams) && !decision.at.disk_full
+    !decision.at.disk_full
 }

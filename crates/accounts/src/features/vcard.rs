@@ -1,6 +1,6 @@
 //! The vCard of an account (XEP-0054). Only the account's own sessions may replace it; any user may read it.
 
-use conclave_xmpp::{BareJid, Condition, Element, Encoded, ErrorKind, Fragment, Iq, Photo, Stanza, StanzaError, ns, stanza_text};
+use conclave_xmpp::{Condition, Element, Encoded, ErrorKind, Fragment, Iq, Photo, Stanza, StanzaError, ns, stanza_text};
 
 use super::{AccountFeature, avatar, bad_request, check_name};
 use crate::query::AccountQuery;

@@ -202,11 +202,6 @@ impl<S: Sessions> EdgeDriver<S> {
         self.edge.service_ends(&self.sessions);
     }
 
-    /// Notes whether the cluster's feature level has repairs of remote seats. The edge assumes that until this call.
-    pub fn note_seat_repairs(&mut self, has_repairs: bool) {
-        self.edge.lost_lines.are_unreported = !has_repairs;
-    }
-
     /// Queues a request of a session.
     pub fn ask(&mut self, request: Request, now: u64) {
         if !self.edge.refuses_line(&request, now, &self.sessions, &mut self.decided) {

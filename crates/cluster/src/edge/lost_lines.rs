@@ -17,8 +17,6 @@ const NOTICE_MS_MAX: u64 = 1000;
 
 #[derive(Debug, Default)]
 pub(super) struct LostLines {
-    /// Set below the feature level at which the gateway reports these gaps.
-    pub are_unreported: bool,
     /// By the id of the session.
     refused_until: BTreeMap<u64, u64>,
 }
@@ -32,7 +30,7 @@ impl<H: Clone> Edge<H> {
         sessions: &impl Sessions<Handle = H>,
         out: &mut Vec<EdgeOutput>,
     ) {
-        if !is_line(&request.kind) || self.lost_lines.are_unreported {
+        if !is_line(&request.kind) {
             return;
         }
 

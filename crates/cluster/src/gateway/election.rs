@@ -109,7 +109,7 @@ impl ElectionDriver {
         self.offered_by = Some(by);
     }
 
-    /// Begins a round. `has_gateway` says whether the settings and the feature level allow a gateway. `successors` are the other
+    /// Begins a round. `has_gateway` says whether the settings allow a gateway. `successors` are the other
     /// live nodes.
     pub fn begin_round(&mut self, has_gateway: bool, successors: Vec<Incarnation>, now: u64) {
         self.assert_stage(Stage::Waiting);

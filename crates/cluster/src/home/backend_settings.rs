@@ -5,7 +5,6 @@
 //! node before it decides a request.
 
 use conclave_muc::BackendSettings;
-use conclave_xmpp::Feature;
 
 use super::answers::Asking;
 use super::context::HomeContext;
@@ -51,8 +50,7 @@ impl HomeContext<'_> {
     pub fn settings_confirmed(&mut self, settings: Option<BackendSettings>) {
         self.shared.settings_update.is_confirming = false;
 
-        let is_news = |settings: &BackendSettings| self.has(Feature::EventFeed) && settings != self.backend_settings();
-        if let Some(settings) = settings.filter(is_news) {
+        if let Some(settings) = settings.filter(|settings| settings != self.backend_settings()) {
             self.propose_backend_settings(settings);
         }
     }
@@ -68,7 +66,7 @@ impl Home {
     /// Compares the shard's settings with `local`, those in this node's replica of meta.
     pub(crate) fn follow_backend_settings(&mut self, shard: &Shard, local: &BackendSettings, out: &mut Vec<HomeOutput>) {
         let home = &mut self.shared.context(shard, out);
-        if home.shared.epoch.is_none() || !home.has(Feature::EventFeed) {
+        if home.shared.epoch.is_none() {
             return;
         }
 

@@ -7,7 +7,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use conclave_muc::{Effect, What};
+use conclave_muc::{Effect, Letter, What};
 use conclave_xmpp::{Attachment, BareJid, Session};
 
 use super::accounts::queries::Reader;
@@ -34,6 +34,8 @@ pub struct Unlogged {
     pub answers: Vec<(Answer, Attachment)>,
     /// The session whose request caused the effects in `room`, and its attachment.
     pub asker: Option<(Session, Attachment)>,
+    /// Letters that a room in the trash sends to accounts.
+    pub letters: Vec<Letter>,
     /// Reports that this shard has removed a deleted account from all its rooms. The `u64` is meta's number for the deletion.
     pub cleared: Option<(BareJid, u64)>,
     /// Requests to meta about groups.
@@ -208,6 +210,7 @@ impl Parts {
                 home.start_job(Job::LookUp(asked.of_committed(home.shard)));
             }
 
+            home.pass_on(unlogged.letters.drain(..).map(Box::new).map(Notice::Letter));
             if let Some((session, after)) = unlogged.catching_up.take()
                 && let Some((answer, _)) = unlogged.answers.first_mut()
             {

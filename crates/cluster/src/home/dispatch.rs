@@ -1,7 +1,6 @@
 //! Recognises retries, and passes each new request to the rules for its kind.
 
 use conclave_muc::Context;
-use conclave_xmpp::Feature;
 
 use super::accounts::Accounts;
 use super::accounts::files::{component_slot_request, slot_request};
@@ -46,7 +45,7 @@ impl Parts {
             // This is a retry, and the original's entry is in flight. The answer will go to the node that sent the original. But
             // the session may have moved since. For a direct stanza, this shard would not know of the move, so answer the retry
             // too.
-            if matches!(request.kind, RequestKind::DirectStanza(..)) && home.has(Feature::SessionMoves) {
+            if matches!(request.kind, RequestKind::DirectStanza(..)) {
                 home.done(asking);
             }
             return;

@@ -81,7 +81,7 @@ impl HomeContext<'_> {
     fn acknowledged_by_all(&self) -> u64 {
         // Keep all frames during a dead node's grace period, because its sessions may need them to resume elsewhere. Do so even
         // if the node has restarted. Its acknowledgements then say nothing about the sessions from before the restart.
-        if self.has(Feature::SessionMoves) && self.shared.absent.nodes().next().is_some() {
+        if self.shared.absent.nodes().next().is_some() {
             return 0;
         }
 

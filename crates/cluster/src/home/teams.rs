@@ -54,7 +54,6 @@ impl Reconciliation {
             return false;
         }
 
-        // A revision proves that the cluster has its feature level.
         if revision > self.logged {
             home.propose(ShardChange::TeamRevision(revision), None);
             self.logged = revision;

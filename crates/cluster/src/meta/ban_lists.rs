@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use conclave_muc::ban_lists::{BanHash, BanLists};
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::BareJid;
 use rpds::RedBlackTreeSetSync;
 
 use super::decide::Decided;
@@ -125,7 +125,7 @@ impl Meta {
 
     /// The lists that the gateway must follow.
     pub fn ban_list_sources(&self) -> Vec<BanListSource> {
-        let names = self.service.get(SETTING).filter(|_| self.has(Feature::BanLists)).map_or("", String::as_str);
+        let names = self.service.get(SETTING).map_or("", String::as_str);
         names.split_whitespace().filter_map(|name| BanListSource::parse(name).ok()).collect()
     }
 
@@ -135,8 +135,6 @@ impl Meta {
     }
 
     pub(super) fn edit_ban_list(&self, edit: &BanListEdit) -> Decided {
-        self.check_level(Feature::BanLists)?;
-
         let is_followed = self.ban_list_sources().iter().any(|source| source.to_string() == edit.list);
         if !is_followed || edit.revision != self.ban_list(&edit.list).revision + 1 {
             return Err(MetaRefusal::BanListChanged);

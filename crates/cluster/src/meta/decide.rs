@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use conclave_accounts::AccountChange;
-use conclave_xmpp::Feature;
 
 use super::{Absence, FEATURE_LEVEL, Meta, MetaChange, MetaDone, MetaRefusal, MetaRequest, NewNode, NodeEntry, NodeState};
 use crate::incarnation::Incarnation;
@@ -54,18 +53,12 @@ impl Meta {
             MetaRequest::Cleared { account, cleared } => return Ok((self.cleared(account, cleared), MetaDone::Done)),
             MetaRequest::AddApiToken { name, token } => return self.add_api_token(name, token),
             MetaRequest::DeleteApiToken { name } => return self.delete_api_token(name),
-            MetaRequest::AddAuditRows(rows) => {
-                return self.check_level(Feature::AuditTrail).and_then(|()| self.audit_trail.decide(rows));
-            }
+            MetaRequest::AddAuditRows(rows) => return self.audit_trail.decide(rows),
             MetaRequest::Console(request) => return self.decide_console(request),
             MetaRequest::EditBanList(edit) => return self.edit_ban_list(edit),
             MetaRequest::Acme(next) => return self.decide_acme(next),
-            MetaRequest::CloseReports(address, until) => {
-                return self.check_level(Feature::SpamCleanup).and_then(|()| self.closed_reports.decide(address, *until));
-            }
-            MetaRequest::Ban(jid, ban) => {
-                return self.check_level(Feature::Bans).and_then(|()| self.bans.decide(jid, ban.as_ref()));
-            }
+            MetaRequest::CloseReports(address, until) => return self.closed_reports.decide(address, *until),
+            MetaRequest::Ban(jid, ban) => return self.bans.decide(jid, ban.as_ref()),
             MetaRequest::BackedUp { seconds } => return Ok((self.topology.backed_up(*seconds), MetaDone::Done)),
             MetaRequest::Account(request) => return self.decide_account(request),
             MetaRequest::AccountTrash(request) => return self.decide_account_trash(request),
@@ -128,7 +121,7 @@ impl Meta {
             runs_out: former.runs_out,
             feature_level: *feature_level,
             succeeds: former.succeeds,
-            location: self.topology.recorded_location(location),
+            location: location.clone(),
             absence: former.absence.and(Some(Absence::Returned)),
             relays: former.relays.clone(),
             awaits_copies: former.awaits_copies,

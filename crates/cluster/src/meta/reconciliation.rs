@@ -154,7 +154,7 @@ impl Meta {
     }
 
     fn put_suspended(&mut self, name: &BareJid, account: Account) {
-        let account = Account { is_suspended: self.has(Feature::Suspensions), ..account };
+        let account = Account { is_suspended: true, ..account };
         self.apply(&MetaChange::Account(AccountChange::Put(name.clone(), account)));
     }
 

@@ -62,7 +62,6 @@ impl Meta {
 
     /// A setting that has the new value already is no conflict, because the request may be a retry.
     pub(super) fn compare_and_set(&self, key: &str, old: &str, value: &str) -> Decided {
-        self.check_level(Feature::CheckedChanges)?;
         match self.service.get(key) {
             Some(is) if is != old && is != value => Err(MetaRefusal::SettingChanged { key: key.to_owned(), value: is.clone() }),
             _ => self.set(key, value),

@@ -19,8 +19,6 @@ mod zones;
 use std::collections::BTreeMap;
 use std::fmt;
 
-use conclave_xmpp::Feature;
-
 use super::lives::Lives;
 use super::part::{MetaHead, Part, Records, Table};
 use super::{MetaChange, NewCluster, ServiceSettings, UnixSeconds};
@@ -229,7 +227,7 @@ impl Part for Topology {
             feature_level: self.head.feature_level,
             last_node: node,
             meta_voters: vec![node],
-            last_backup: if self.has(Feature::BackupTimes) { new.backed_up } else { UnixSeconds(0) },
+            last_backup: new.backed_up,
         };
         *self = Topology {
             head,

@@ -84,7 +84,7 @@ mod tests {
         assert_eq!(clock.begin(ClockTime(HOUR), 7 * HOUR), ClockTime(HOUR + 300), "the calendar does not count");
     }
 
-    /// This happens in a cluster of an earlier feature level, whose entries carry no shard clock.
+    /// This happens after the replay of entries from before feature level 4, which carry no shard clock.
     #[test]
     fn a_replica_that_has_counted_from_elsewhere_takes_the_time_of_the_home() {
         let mut clock = started();

@@ -44,10 +44,7 @@ fn request_to_account(request: &AccountIq, stanza: Stanza, context: &RoutingCont
     let (AccountIq { account, sender, iq }, own) = (request, request.sender.to_bare());
     let asks_for_info = iq.kind == IqKind::Get
         && iq.payload().is_some_and(|query| query.is("query", ns::DISCO_INFO) && query.attribute("node").is_none());
-    let has_push = || {
-        let service = (context.service)();
-        service.has_gateway() && service.has(Feature::Push)
-    };
+    let has_push = || (context.service)().has_gateway();
     match features::check(request) {
         Ok(()) if iq.payload().is_some_and(|payload| payload.namespace() == ns::PUSH) && !has_push() => {
             let error = StanzaError::new(Condition::ServiceUnavailable).text("this server cannot reach push services");
@@ -68,14 +65,15 @@ pub(super) fn many_rooms(sender: &FullJid, stanza: &Stanza, context: &RoutingCon
     let Stanza::Iq(iq) = stanza else { return None };
     let payload = iq.payload().filter(|_| iq.is_request())?;
     let feature = match payload.namespace() {
-        ns::UNREAD => Feature::UnreadCounts,
-        ns::ROOM_SEARCH => Feature::RoomSearches,
+        ns::UNREAD => None,
+        ns::ROOM_SEARCH => Some(Feature::RoomSearches),
         _ => return None,
     };
     let account = account_at(iq.head.to.as_ref(), sender, context)?;
 
     let service = (context.service)();
-    let is_offered = context.has_account_features && service.has(feature) && !service.is_guest(sender);
+    let is_offered =
+        context.has_account_features && feature.is_none_or(|feature| service.has(feature)) && !service.is_guest(sender);
     let answered = Iq { head: iq.head.clone(), kind: iq.kind, payloads: Vec::new() };
     let destination = match iq.kind {
         _ if !is_offered || account != sender.to_bare() => Err(StanzaError::new(Condition::ServiceUnavailable)),
@@ -102,6 +100,5 @@ pub(super) fn registration(sender: &FullJid, iq: &Iq, context: &RoutingContext) 
 /// Routes a request about the ad-hoc commands of the domain; `None` for any other IQ.
 pub(super) fn invitation(iq: &Iq, context: &RoutingContext) -> Option<Destination> {
     let asked = invitation::request(iq).filter(|_| iq.head.to.as_ref().is_some_and(|to| context.domain == to))?;
-    ((context.service)().has(Feature::AccountInvitations))
-        .then(|| Destination::Registration(Registration::Command(asked.clone()), Iq { payloads: Vec::new(), ..iq.clone() }))
+    Some(Destination::Registration(Registration::Command(asked.clone()), Iq { payloads: Vec::new(), ..iq.clone() }))
 }

@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use conclave_accounts::RemoteStanza;
 use conclave_muc::Service;
-use conclave_xmpp::{BareJid, Condition, Feature, Iq, Message, Presence, Stanza, StanzaError, upload};
+use conclave_xmpp::{BareJid, Condition, Iq, Message, Presence, Stanza, StanzaError, upload};
 
 use super::RoutingContext;
 
@@ -23,27 +22,16 @@ pub(super) fn respell(stanza: &mut Stanza, context: &RoutingContext) {
     head.to = Some(to);
 }
 
-/// Only a remote address may have characters newer than Unicode 3.2, and only if all nodes can parse it.
-pub(super) fn check_recipient(stanza: &Stanza, service: &dyn Fn() -> Arc<Service>) -> Result<(), StanzaError> {
+/// Only a remote address may have characters newer than Unicode 3.2.
+pub fn check_recipient(stanza: &Stanza, service: &dyn Fn() -> Arc<Service>) -> Result<(), StanzaError> {
     let Some(to) = &stanza.head().to else { return Ok(()) };
     let Err(cause) = to.check_strict() else { return Ok(()) };
 
-    let service = service();
-    if service.domains.is_remote(to) && service.has(Feature::WiderAddresses) {
+    if service().domains.is_remote(to) {
         return Ok(());
     }
 
     let error = StanzaError::new(Condition::JidMalformed).text(format!("to: {cause}"));
     let bare = to.to_bare();
     Err(if bare.check_strict().is_ok() { error.by(bare.as_str()) } else { error })
-}
-
-/// The same for both addresses of a peer's stanza. The gateway calls this before it makes a session for the sender.
-pub fn check_remote(remote: &RemoteStanza, service: &dyn Fn() -> Arc<Service>) -> Result<(), StanzaError> {
-    match remote.from.check_strict() {
-        Err(cause) if !service().has(Feature::WiderAddresses) => {
-            Err(StanzaError::new(Condition::JidMalformed).text(format!("from: {cause}")))
-        }
-        _ => check_recipient(&remote.stanza, service),
-    }
 }

@@ -2,7 +2,7 @@
 
 use conclave_accounts::features::{FEATURES, last_activity};
 use conclave_muc::Service;
-use conclave_xmpp::{BareJid, Condition, Element, Encoded, Feature, Iq, IqKind, Stanza, StanzaError, Timestamp, ns};
+use conclave_xmpp::{BareJid, Condition, Element, Encoded, Iq, IqKind, Stanza, StanzaError, Timestamp, ns};
 
 use super::{Destination, RoutingContext};
 
@@ -60,10 +60,10 @@ fn payload(iq: &Iq, context: &RoutingContext) -> Result<Option<Element>, Conditi
     }
 }
 
-/// The server's caps for the stream features; `None` if new sessions get no account features.
-pub fn caps(service: &Service) -> Option<Element> {
-    let hash = (service.has(Feature::AccountData)).then(|| conclave_xmpp::caps::hash(&info(service, true)))?;
-    Some(Element::new("c", ns::CAPS).with("hash", "sha-1").with("node", CAPS_NODE).with("ver", &hash))
+/// The server's caps for the stream features.
+pub fn caps(service: &Service) -> Element {
+    let hash = conclave_xmpp::caps::hash(&info(service, true));
+    Element::new("c", ns::CAPS).with("hash", "sha-1").with("node", CAPS_NODE).with("ver", &hash)
 }
 
 fn info(service: &Service, has_account_features: bool) -> Element {
@@ -71,18 +71,16 @@ fn info(service: &Service, has_account_features: bool) -> Element {
         Element::new("identity", ns::DISCO_INFO).with("category", "server").with("type", "im").with("name", "Conclave");
     let of_accounts: Vec<&str> = match has_account_features {
         true => FEATURES.iter().flat_map(|feature| feature.of_domain).copied().chain([ns::CAPS, ns::REGISTER]).collect(),
-        false => Vec::from_iter((service.has(Feature::AccountVCards)).then_some(ns::VCARD)),
+        false => vec![ns::VCARD],
     };
     let features = [ns::DISCO_INFO, ns::DISCO_ITEMS, ns::PING, ns::VERSION, ns::TIME].into_iter().chain(of_accounts);
-    let takes_reports = has_account_features && service.has(Feature::AbuseReports);
-    let features = features.chain([ns::REPORTING_OLD, ns::REPORTING].into_iter().filter(|_| takes_reports));
-    let has_commands = has_account_features && service.has(Feature::AccountInvitations);
+    let features = features.chain([ns::REPORTING_OLD, ns::REPORTING].into_iter().filter(|_| has_account_features));
     let feature = |var| Element::new("feature", ns::DISCO_INFO).with("var", var);
     Element::new("query", ns::DISCO_INFO)
         .with_child(identity)
         .with_children(features.map(feature))
         .with_children((has_account_features && !service.turn_urls.is_empty()).then(|| feature(ns::EXTERNAL_SERVICES)))
-        .with_children(has_commands.then(|| feature(ns::COMMANDS)))
+        .with_children(has_account_features.then(|| feature(ns::COMMANDS)))
         .with_children(service.contacts.to_element())
 }
 

@@ -17,7 +17,7 @@ impl ExcludedPushService {
     pub fn of(stanza: &Stanza, context: &RoutingContext, is_excluded: impl FnOnce(&str) -> bool) -> Option<ExcludedPushService> {
         let address = push::service_to_enable(stanza)?;
         let settings = (context.service)();
-        let service = Jid::parse_at(address, settings.feature_level).ok()?;
+        let service = Jid::parse_lenient(address).ok()?;
 
         let is_refused = settings.domains.is_remote(&service) && is_excluded(service.domain());
         is_refused.then(|| ExcludedPushService { domain: service.domain().to_owned() })

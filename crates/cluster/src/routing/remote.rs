@@ -1,7 +1,7 @@
 //! Routes the stanzas of components and other servers that are not for the rooms.
 
 use conclave_accounts::{RemoteStanza, features};
-use conclave_xmpp::{BareJid, Condition, Encoded, Feature, Iq, Stanza, StanzaError};
+use conclave_xmpp::{BareJid, Condition, Encoded, Iq, Stanza, StanzaError};
 
 use super::{RoutingContext, accounts, direct_messages, domain, uploads};
 
@@ -58,12 +58,6 @@ fn to_accounts(remote: &RemoteStanza, context: &RoutingContext) -> RemoteDestina
 }
 
 fn to_uploads(RemoteStanza { from, stanza, .. }: &RemoteStanza, context: &RoutingContext) -> RemoteDestination {
-    // The home of an older node would take the request for a stanza to another server.
-    if !(context.service)().has(Feature::ComponentServices) {
-        let error = StanzaError::new(Condition::NotAllowed).text("components get slots after `conclave cluster upgrade`");
-        return RemoteDestination::Reply(stanza.error_reply(&error));
-    }
-
     if uploads::asks_for_slot(stanza) {
         RemoteDestination::Home(BareJid::from_stored(from.domain()))
     } else {

@@ -76,6 +76,10 @@ impl<T: Copy> StoredList<T> {
 }
 
 impl Shard {
+    pub(crate) fn has_lists_to_pack(&self) -> bool {
+        self.packed != PackCursor::Done
+    }
+
     /// Which rooms and accounts have the packed layout.
     pub fn pack_cursor(&self) -> &PackCursor {
         &self.packed

@@ -159,7 +159,7 @@ fn read_settings(settings: proto::Settings) -> BackendSettings {
     }
 }
 
-/// The initial state has no bytes, so that the shard's header equals that of an older replica.
+/// The initial state has no bytes, so that the shard's header stays as it was before the feed existed.
 pub(super) fn encode_state(state: &BackendState) -> Vec<u8> {
     if *state == BackendState::default() {
         return Vec::new();

@@ -38,10 +38,8 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
     let (mut room, mut from) = (String::new(), None);
     let mut trashed = 0;
     let change = match &entry.change {
-        ShardChange::Activate { home, activation, rewinds, packs } => {
-            let rewinds = *rewinds && Feature::TimeRewinds.exists_at(level);
-            let packs = *packs && Feature::PackedLists.exists_at(level);
-            To::Activate(proto::Activate { node: home.node, incarnation: home.number, office: *activation, rewinds, packs })
+        &ShardChange::Activate { home, activation, rewinds, packs } => {
+            To::Activate(proto::Activate { node: home.node, incarnation: home.number, office: activation, rewinds, packs })
         }
         ShardChange::Room { room: jid, origin, change } => {
             (room, from) = (jid.to_string(), origin.as_ref());
@@ -60,10 +58,12 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
         ShardChange::Ended(attachment) => To::Ended(attachment.0),
         ShardChange::Lost(attachment) => To::Lost(attachment.0),
         ShardChange::Moved { from, to } => To::Moved(proto::Moved { from: from.0, to: to.0 }),
-        ShardChange::Resumed { session: resumed, attachment, moves, is_lasting } => {
-            let is_lasting = *is_lasting && Feature::Push.exists_at(level);
-            To::Resumed(proto::Resumed { session: Some(session(resumed)), attachment: attachment.0, moves: *moves, is_lasting })
-        }
+        ShardChange::Resumed { session: resumed, attachment, moves, is_lasting } => To::Resumed(proto::Resumed {
+            session: Some(session(resumed)),
+            attachment: attachment.0,
+            moves: *moves,
+            is_lasting: *is_lasting,
+        }),
         ShardChange::User { origin, to, stanza } => {
             from = Some(origin);
             To::User(proto::UserStanza { stanza: stanza.clone(), to: to.iter().map(session).collect() })
@@ -79,28 +79,29 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
     };
     proto::Entry {
         time_ms: entry.time.0,
-        clock_ms: if Feature::ShardClock.exists_at(level) { entry.clock.0 } else { 0 },
+        clock_ms: entry.clock.0,
         epoch: entry.epoch,
         number: entry.number,
         acknowledged: entry.acknowledged,
-        notes_use: entry.notes_use && Feature::RoomUseTimes.exists_at(level),
-        archives: entry.archives && Feature::Archives.exists_at(level),
-        resumes: entry.resumes && Feature::SessionMoves.exists_at(level),
-        tombstone_delay_ms: if Feature::TombstoneDelays.exists_at(level) { entry.tombstone_delay_ms } else { 0 },
-        drops_events: entry.drops_events && Feature::EventFeed.exists_at(level),
-        trashes: entry.trashes && Feature::Trash.exists_at(level),
+        notes_use: entry.notes_use,
+        archives: entry.archives,
+        resumes: entry.resumes,
+        tombstone_delay_ms: entry.tombstone_delay_ms,
+        drops_events: entry.drops_events,
+        trashes: entry.trashes,
         trashes_temporary: entry.trashes_temporary && Feature::TemporaryTrash.exists_at(level),
-        forgets_answered: entry.forgets_answered && Feature::RequestExpiry.exists_at(level),
+        forgets_answered: entry.forgets_answered,
         dates_members: entry.dates_members && Feature::MembershipDates.exists_at(level),
         trashed,
         room,
-        origin: from.map(|origin| encode_origin(origin, level)),
+        origin: from.map(encode_origin),
         change: Some(change),
     }
     .encode_to_vec()
 }
 
-/// Returns `change` as replicas will decode it from the log at feature level `level`. Fields of higher levels are dropped.
+/// Returns `change` as replicas will decode it from the log at feature level `level`. The speculative room must
+/// not have fields of higher levels, such as `Retracted::imported_at`, which the rules set at any level.
 pub(crate) fn as_logged(change: Change, room: &BareJid, level: u32) -> Change {
     if level >= FEATURE_LEVEL {
         return change;
@@ -167,14 +168,14 @@ pub fn decode(bytes: &[u8]) -> Decoded<ShardEntry> {
     })
 }
 
-fn encode_origin(origin: &Origin, level: u32) -> proto::Origin {
+fn encode_origin(origin: &Origin) -> proto::Origin {
     proto::Origin {
         session: Some(session(&origin.session)),
         number: origin.number,
         iq: origin.iq.as_ref().map(ToString::to_string),
         attachment: origin.attachment.0,
         floor: origin.floor,
-        presence: origin.presence.as_ref().map(ToString::to_string).filter(|_| Feature::StanzaDetails.exists_at(level)),
+        presence: origin.presence.as_ref().map(ToString::to_string),
     }
 }
 

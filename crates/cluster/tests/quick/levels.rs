@@ -1,5 +1,5 @@
-//! In a cluster of the previous release's feature level, nodes write only fields and kinds that programs of that level know. Replicas with
-//! such programs would drop other fields, and then differ from the others.
+//! In a cluster of the previous release's feature level, nodes write only fields and kinds that programs of that level know.
+//! Replicas with such programs would drop other fields, and then differ from the others.
 
 use conclave_accounts::{Account, AccountRequest, Secret};
 use conclave_cluster::meta::{

@@ -5,7 +5,7 @@
 //! stored in the same way.
 
 use conclave_xmpp::content::retracted_id;
-use conclave_xmpp::{Feature, Fragment, Head, Message, MessageKind, ns, stanza_text};
+use conclave_xmpp::{Fragment, Head, Message, MessageKind, ns, stanza_text};
 
 use super::live_part;
 use crate::change::Change;
@@ -36,13 +36,13 @@ pub fn both_archives(archive: u64) -> [u64; 2] {
 impl Change {
     /// Stores a message that the room would not archive, so that no sender hides text from the backend. Without a hint against
     /// storing, it goes into the archive, where backends list and search their messages of JSON alone.
-    pub fn store_for_feed(&mut self, feature_level: u32) {
+    pub fn store_for_feed(&mut self) {
         let Change::Message(said) = self else { return };
         if said.historic {
             return;
         }
 
-        if forbids_storing(&said.content) && Feature::FeedOnlyMessages.exists_at(feature_level) {
+        if forbids_storing(&said.content) {
             said.feed_only = true;
         } else {
             said.historic = true;
@@ -60,8 +60,8 @@ impl Change {
     }
 }
 
-/// Whether a message is in the room's own archive against its sender's hint, as happens below feature level 20. The hints do not
-/// apply to a retraction or a change of the subject.
+/// Whether a message is in the room's own archive against its sender's hint, as records from before feature level 20 can be. The
+/// hints do not apply to a retraction or a change of the subject.
 pub(super) fn is_archived_despite_hint(content: &str) -> bool {
     // A scan asks this of each record, and few pass the first test.
     if !content.contains("<no-") || !forbids_storing(&Fragment::from_stored(content)) {

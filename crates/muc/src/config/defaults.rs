@@ -57,9 +57,7 @@ fn pair(word: &str) -> Result<(&str, &str), FormError> {
 impl RoomConfig {
     /// The configuration of a new room. It uses the operator's defaults, except for values that `creator` is not allowed to set.
     pub(crate) fn at_creation(service: &Service, creator: &BareJid) -> RoomConfig {
-        // Older nodes do not know the defaults. A new room's configuration would then depend on which node is its home.
-        let applies = service.has(Feature::RoomDefaults);
-        let mut config = if applies { service.room_defaults.config.clone() } else { RoomConfig::default() };
+        let mut config = service.room_defaults.config.clone();
         let is_admin = service.admins.contains(creator);
         config.persistent &= is_admin || !service.persistence_restricted;
         config.public &= is_admin || !service.publicity_restricted;
@@ -75,7 +73,6 @@ impl RoomConfig {
             max_users: self.max_users.min(service.occupants_max),
             archive_days: self.archive_days.min(days_max),
             limits_erase: self.has_limits() && service.has(Feature::RoomTrimming),
-            guests: self.guests.filter(|_| service.has(Feature::Guests)),
             takes_requests: self.takes_requests && self.persistent && service.has(Feature::JoinRequests),
             ..self
         }

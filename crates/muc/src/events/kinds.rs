@@ -54,11 +54,11 @@ impl EventKind {
         }
     }
 
-    /// An older node cannot parse a setting that has the kind.
-    pub fn needs(self) -> Feature {
+    /// What a cluster needs for a setting that has the kind, because an older node cannot parse it.
+    pub fn needs(self) -> Option<Feature> {
         match self {
-            EventKind::RequestCreated | EventKind::RequestClosed => Feature::JoinRequests,
-            _ => Feature::EventFeed,
+            EventKind::RequestCreated | EventKind::RequestClosed => Some(Feature::JoinRequests),
+            _ => None,
         }
     }
 

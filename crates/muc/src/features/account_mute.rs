@@ -1,6 +1,6 @@
 //! The service mutes an account by its JID. Unlike a change of role, that also reaches a writer who has left.
 
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::BareJid;
 
 use crate::affiliation::Affiliation;
 use crate::change::{Actor, Change, Item, Moderation};
@@ -37,7 +37,6 @@ pub(crate) fn decide_unmute(iq: &RoomIq) -> Result<Outcome, Refusal> {
 }
 
 fn account(iq: &RoomIq) -> Result<BareJid, Refusal> {
-    iq.context.check_level(Feature::MessageCalls)?;
     iq.payload.attribute("jid").map(BareJid::from_stored).ok_or_else(|| Refusal::bad_request("a mute needs an account"))
 }
 

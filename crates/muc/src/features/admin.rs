@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use conclave_xmpp::{BareJid, Element, ErrorKind, Feature, IqKind, Limit, Nick, ns, result_set};
+use conclave_xmpp::{BareJid, Element, ErrorKind, IqKind, Limit, Nick, ns, result_set};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Actor, Change, Item, Moderation};
@@ -81,13 +81,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let ends = items.iter().map(|item| timed::end_of(item, iq.context)).collect::<Result<Vec<_>, _>>()?;
     let items: Vec<_> = items.into_iter().zip(ends).collect();
     let Judged { news, repeated } = judge(iq.room, &asker, &items).map_err(RefusedSet::repeating_items)?;
-    Ok(Outcome::Log(if !news.items.is_empty() {
-        Change::Moderate(news)
-    } else if iq.context.service.has(Feature::SilentReaffirmation) {
-        Change::Reaffirm(repeated)
-    } else {
-        Change::Moderate(Moderation { items: repeated, ..news })
-    }))
+    Ok(Outcome::Log(if news.items.is_empty() { Change::Reaffirm(repeated) } else { Change::Moderate(news) }))
 }
 
 /// The `<item/>` elements of an admin request, after they have passed all checks.

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Feature, Fragment, Limit, Nick};
+use conclave_xmpp::{BareJid, Fragment, Limit, Nick};
 
 use crate::archive::Sender;
 use crate::change::{Announcement, Change, Entry};
@@ -22,11 +22,7 @@ pub const ID: Limit = Limit::chars("a message id", 255);
 /// Decides a request to broadcast an announcement. If a recent announcement in this room had the same id, the request is a retry:
 /// it succeeds, but nothing is broadcast.
 pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
-    iq.context.check_level(Feature::ServiceRequests)?;
     let post = Post::read(iq.payload);
-    if !post.is_plain() {
-        iq.context.check_level(Feature::MessageCalls)?;
-    }
 
     let id = post.id.as_deref().filter(|id| !id.is_empty());
     if let Some(id) = id {
@@ -47,7 +43,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
         from: post.from.as_ref().map(|account| iq.existing.as_seated(account)),
         // §8.1: a message with a body does not change the subject.
         subject: post.subject.clone().filter(|_| post.body.is_none()),
-        retry_window: post_ids::retry_window(iq.context),
+        retry_window: Some(post_ids::retry_window(iq.context)),
     })))
 }
 
@@ -81,7 +77,6 @@ fn reserved_nick(existing: &RoomState, account: &BareJid) -> Result<Nick, Refusa
 
 /// Checks the nick like that of a newcomer, so that an announcement cannot pass for a user's message.
 fn free_nick(iq: &RoomIq, asked: &str) -> Result<Nick, Refusal> {
-    iq.context.check_level(Feature::AnnouncementNicks)?;
     let nick = Nick::parse(asked).map_err(nickname::refusal)?.as_read();
     let service = iq.request.session.jid.to_bare();
     nickname::check_new(None, &service, &nick)?;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use conclave_xmpp::archive::{form, searchable};
 use conclave_xmpp::content::ContentKind;
-use conclave_xmpp::{Condition, Feature, Head, Iq, Jid, ns};
+use conclave_xmpp::{Condition, Head, Iq, Jid, ns};
 
 use crate::affiliation::Affiliation;
 use crate::archive::{self, ArchiveRequest, Archived, ArchivedMessage, InMemory, Query, Selection, Sender, place_of};
@@ -19,35 +19,28 @@ use crate::request::{Context, RoomIq};
 use crate::role::Role;
 use crate::room::{Outcome, Room, RoomState};
 
-/// The disco features of a room with an archive, each with what the cluster needs for it.
-const FEATURES: [(&str, Feature); 5] = [
-    (ns::MAM, Feature::Archives),
-    ("urn:xmpp:mam:2#extended", Feature::Archives),
-    ("urn:xmpp:message-retract:1#tombstone", Feature::Archives),
-    (ns::FULLTEXT, Feature::Search),
-    (ns::UNREAD, Feature::UnreadCounts),
-];
+/// The disco features of a room with an archive.
+const FEATURES: [&str; 5] =
+    [ns::MAM, "urn:xmpp:mam:2#extended", "urn:xmpp:message-retract:1#tombstone", ns::FULLTEXT, ns::UNREAD];
 
 /// What the room announces of its archive.
-pub(crate) fn features(existing: &RoomState, context: &Context) -> impl Iterator<Item = &'static str> {
-    let offered = FEATURES.into_iter().filter(move |(_, feature)| is_there(existing, context) && context.service.has(*feature));
-    offered.map(|(namespace, _)| namespace)
+pub(crate) fn features(existing: &RoomState) -> &'static [&'static str] {
+    if is_there(existing) { &FEATURES } else { &[] }
 }
 
 /// Whether the room has an archive, or would start one with its next message.
-pub(crate) fn is_there(existing: &RoomState, context: &Context) -> bool {
-    context.service.has(Feature::Archives) && (existing.config.archiving || existing.archive.is_some())
+fn is_there(existing: &RoomState) -> bool {
+    existing.config.archiving || existing.archive.is_some()
 }
 
 pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let RoomIq { room, existing, payload, request, context, .. } = *iq;
-    if !is_there(existing, context) {
+    if !is_there(existing) {
         return Err(Refusal::service_unavailable("this room has no archive"));
     }
     access::check(existing, Viewer::of(room, existing, request, context))?;
 
     if payload.namespace() == ns::UNREAD {
-        context.check_level(Feature::UnreadCounts)?;
         // The old archive would pass an old count off as the present one.
         if !existing.config.archiving {
             return Err(Refusal::service_unavailable("this room no longer archives its messages"));
@@ -58,7 +51,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     }
 
     let Some(asked) = ArchiveRequest::parse(iq.stanza.kind, payload, |id| existing.has_sealed(id))? else {
-        return Ok(iq.result(Some(&form(iq.context.service.feature_level))));
+        return Ok(iq.result(Some(&form())));
     };
     // The service asks this for an export.
     let query = query(iq, asked);
@@ -72,8 +65,6 @@ fn with_hidden(query: Query, context: &Context) -> Query {
 
 /// Decides the service's [`archive::MessageSearch`]. A search by sender also finds messages that only the history has.
 pub(super) fn decide_search(iq: &RoomIq) -> Result<Outcome, Refusal> {
-    iq.context.check_level(Feature::MessageCalls)?;
-
     let payload = iq.payload.child("query", ns::MAM);
     let asked = payload.map(|query| ArchiveRequest::parse(iq.stanza.kind, query, |id| iq.existing.has_sealed(id))).transpose()?;
     let Some(ArchiveRequest::Messages(mut selection)) = asked.flatten() else {

@@ -3,15 +3,14 @@
 use std::sync::Arc;
 
 use conclave_xmpp::{
-    BareJid, Element, Encoded, Feature, Field, FieldKind, Fragment, IqKind, Photo, PhotoError, Presence, StanzaName,
-    StanzaWriter, ns,
+    BareJid, Element, Encoded, Field, FieldKind, Fragment, IqKind, Photo, PhotoError, Presence, StanzaName, StanzaWriter, ns,
 };
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Entry};
 use crate::effect::{Audience, Effect, What};
 use crate::refusal::Refusal;
-use crate::request::{Context, RoomIq};
+use crate::request::RoomIq;
 use crate::room::{Outcome, Room, RoomState, answer};
 use crate::status::StatusCode;
 
@@ -36,7 +35,7 @@ pub struct VCard {
 }
 
 pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
-    let RoomIq { existing, payload: vcard, request, context, .. } = *iq;
+    let RoomIq { existing, payload: vcard, request, .. } = *iq;
     if iq.stanza.kind == IqKind::Get {
         let result = match &existing.vcard {
             Some(kept) => iq.stanza.result_of(&kept.content),
@@ -49,7 +48,6 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     if iq.asker().authority != Affiliation::Owner {
         return Err(Refusal::forbidden("only owners may change the room's vCard"));
     }
-    context.check_level(Feature::RoomAvatars)?;
     let vcard = read(vcard)?.map(Arc::new);
     if vcard == existing.vcard {
         return Ok(iq.result(None));
@@ -128,11 +126,8 @@ pub(crate) fn info(existing: &RoomState) -> Option<Field> {
 }
 
 /// XEP-0153 §4.1: adds an empty `vcard-temp:x:update` element to a presence that lacks one.
-///
-/// Adds nothing below feature level 4, because the next home may run an older version that never adds the element. On a rejoin,
-/// that home would compare the new presence with the stored one, and wrongly find a change.
-pub(crate) fn with_update(content: Fragment, stanza: &Presence, context: &Context) -> Fragment {
-    if !context.service.has(Feature::RoomAvatars) || stanza.payloads.iter().any(|payload| payload.is("x", ns::VCARD_UPDATE)) {
+pub(crate) fn with_update(content: Fragment, stanza: &Presence) -> Fragment {
+    if stanza.payloads.iter().any(|payload| payload.is("x", ns::VCARD_UPDATE)) {
         return content;
     }
     let update = Fragment::of([&Element::new("x", ns::VCARD_UPDATE)]);

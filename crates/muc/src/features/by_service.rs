@@ -3,7 +3,7 @@
 
 use std::ops::Bound;
 
-use conclave_xmpp::{BareJid, Element, Feature, Iq, Nick, ns};
+use conclave_xmpp::{BareJid, Element, Iq, Nick, ns};
 
 use crate::affiliation::Affiliation;
 use crate::features::{
@@ -23,7 +23,6 @@ pub(crate) fn decide(
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     if matches!(asked.name(), "head" | "begin-import") {
-        context.check_level(Feature::Imports)?;
         import::check_no_kept_archive(room, context)?;
     }
     if matches!(asked.name(), "create" | "begin-import") {

@@ -1,6 +1,6 @@
 //! XEP-0045 §7.2.9: the limit on the number of occupants in a room.
 
-use conclave_xmpp::{BareJid, Condition, ErrorKind, Feature, Field, FieldKind, Nick};
+use conclave_xmpp::{BareJid, Condition, ErrorKind, Field, FieldKind, Nick};
 
 use crate::affiliation::Affiliation;
 use crate::config::{ConfigField, number_of};
@@ -13,7 +13,7 @@ const CHOICES: [u32; 6] = [10, 20, 50, 100, 500, 1000];
 
 pub(crate) const FIELD: ConfigField = ConfigField {
     var: VAR,
-    needs: Feature::Rooms,
+    needs: None,
     show: |var, config| {
         let value = if config.max_users == 0 { "none".to_owned() } else { config.max_users.to_string() };
         let field = Field::new(FieldKind::ListSingle, var, &value).label("Maximum number of occupants");

@@ -4,7 +4,7 @@
 //! The room keeps no state between the two steps. So a client may submit the form with its first request, and an execution
 //! survives a failover.
 
-use conclave_xmpp::{Condition, DataForm, Element, ErrorKind, Feature, IqKind, Limit, commands, keyed_hash, ns};
+use conclave_xmpp::{Condition, DataForm, Element, ErrorKind, IqKind, Limit, commands, keyed_hash, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Entry, Execution};
@@ -12,7 +12,7 @@ use crate::effect::Effect;
 use crate::features::admin::Asker;
 use crate::features::hat_commands;
 use crate::refusal::Refusal;
-use crate::request::{RoomIq, RoomRequest, Service};
+use crate::request::{RoomIq, RoomRequest};
 use crate::room::{Outcome, Room, RoomState};
 
 /// The maximum length of a command's `sessionid`. It needs a limit because the client may choose it and the log stores it.
@@ -24,8 +24,6 @@ pub(crate) struct Command {
     pub node: &'static str,
     /// The command's human-readable name.
     pub name: &'static str,
-    /// Only a cluster with this feature offers the command. Older nodes cannot read its log entries.
-    pub needs: Feature,
     /// The lowest affiliation that may run the command.
     pub for_whom: Affiliation,
     /// The `FORM_TYPE` of the command's data form.
@@ -49,7 +47,6 @@ const COMMANDS: &[Command] = &[
 /// One request to run a command.
 pub(crate) struct Call<'a> {
     pub existing: &'a RoomState,
-    pub service: &'a Service,
     pub execution: Execution,
 }
 
@@ -67,11 +64,11 @@ pub(crate) enum Step {
 
 /// The commands that `asker` may run.
 fn offered<'a>(asker: &'a Asker) -> impl Iterator<Item = &'static Command> + 'a {
-    COMMANDS.iter().filter(|command| asker.service.has(command.needs) && command.for_whom <= asker.authority)
+    COMMANDS.iter().filter(|command| command.for_whom <= asker.authority)
 }
 
 fn find(node: &str, asker: &Asker) -> Result<&'static Command, Refusal> {
-    let known = COMMANDS.iter().find(|command| command.node == node && asker.service.has(command.needs));
+    let known = COMMANDS.iter().find(|command| command.node == node);
     let command = known.ok_or_else(|| Refusal::item_not_found("the room has no such command"))?;
     if command.for_whom > asker.authority {
         return Err(Refusal::forbidden("this command requires a higher affiliation").kind(ErrorKind::Cancel));
@@ -94,7 +91,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     // §3.5.1: only `action='cancel'` cancels a command. A form of type `cancel` counts as submitted.
     let form = asked.child("x", ns::DATA).map(|x| DataForm::submitted(x, command.form_type)).transpose();
     let form = form.map_err(|error| bad_payload(error.into()))?;
-    let call = Call { existing, service: &iq.context.service, execution };
+    let call = Call { existing, execution };
     let step = (command.run)(&call, form.as_ref()).map_err(bad_payload)?;
     let element = |status| call.execution.to_element(status);
     let result = match step {

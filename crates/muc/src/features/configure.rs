@@ -29,7 +29,7 @@ const PUBLIC_VAR: &str = "muc#roomconfig_publicroom";
 
 pub(crate) const NAME: ConfigField = ConfigField {
     var: "muc#roomconfig_roomname",
-    needs: Feature::Rooms,
+    needs: None,
     show: |var, config| Field::new(FieldKind::TextSingle, var, &config.name).label("Name"),
     set: |config, field, _| {
         config.name = text_of(field, NAME_CHARS_MAX)?;
@@ -42,7 +42,7 @@ pub(crate) const NAME: ConfigField = ConfigField {
 
 pub(crate) const DESCRIPTION: ConfigField = ConfigField {
     var: "muc#roomconfig_roomdesc",
-    needs: Feature::Rooms,
+    needs: None,
     show: |var, config| Field::new(FieldKind::TextSingle, var, &config.description).label("Description"),
     set: |config, field, _| {
         config.description = text_of(field, DESCRIPTION_CHARS_MAX)?;
@@ -52,7 +52,7 @@ pub(crate) const DESCRIPTION: ConfigField = ConfigField {
 
 pub(crate) const LANG: ConfigField = ConfigField {
     var: "muc#roomconfig_lang",
-    needs: Feature::Rooms,
+    needs: None,
     show: |var, config| Field::new(FieldKind::TextSingle, var, &config.lang).label("Language (a tag such as en or de-AT)"),
     set: |config, field, _| {
         config.lang = text_of(field, LANG_CHARS_MAX)?;
@@ -62,7 +62,7 @@ pub(crate) const LANG: ConfigField = ConfigField {
 
 pub(crate) const PERSISTENT: ConfigField = ConfigField {
     var: PERSISTENT_VAR,
-    needs: Feature::Rooms,
+    needs: None,
     show: |var, config| show_boolean(var, "Persistent room (stays when the last occupant leaves)", config.persistent),
     set: |config, field, _| {
         config.persistent = field.boolean()?;
@@ -72,7 +72,7 @@ pub(crate) const PERSISTENT: ConfigField = ConfigField {
 
 pub(crate) const PUBLIC: ConfigField = ConfigField {
     var: PUBLIC_VAR,
-    needs: Feature::Rooms,
+    needs: None,
     show: |var, config| show_boolean(var, "List the room publicly", config.public),
     set: |config, field, _| {
         config.public = field.boolean()?;
@@ -82,7 +82,7 @@ pub(crate) const PUBLIC: ConfigField = ConfigField {
 
 pub(crate) const MODERATED: ConfigField = ConfigField {
     var: "muc#roomconfig_moderatedroom",
-    needs: Feature::Rooms,
+    needs: None,
     show: |var, config| show_boolean(var, "New occupants need voice to speak", config.moderated),
     set: |config, field, _| {
         config.moderated = field.boolean()?;
@@ -92,7 +92,7 @@ pub(crate) const MODERATED: ConfigField = ConfigField {
 
 pub(crate) const ARCHIVING: ConfigField = ConfigField {
     var: "muc#roomconfig_enablearchiving",
-    needs: Feature::Rooms,
+    needs: None,
     show: |var, config| show_boolean(var, "Archive messages", config.archiving),
     set: |config, field, _| {
         config.archiving = field.boolean()?;
@@ -103,7 +103,7 @@ pub(crate) const ARCHIVING: ConfigField = ConfigField {
 /// The form field for public logging. The service has no public logs, so it refuses `true` rather than mislead the client.
 pub(crate) const LOGGING: ConfigField = ConfigField {
     var: "muc#roomconfig_enablelogging",
-    needs: Feature::Rooms,
+    needs: None,
     show: |var, _| show_boolean(var, "Log messages publicly", false),
     set: |_, field, _| match field.boolean()? {
         false => Ok(()),
@@ -123,7 +123,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
         let mut form = existing.config.form(&context.service);
         if !room.is_asked_by_its_service(request) {
             // Only clients get the form fields that list affiliated users. Operators manage affiliations with separate commands.
-            form.fields.extend(rank_lists::fields(existing, context));
+            form.fields.extend(rank_lists::fields(existing));
         }
         return Ok(iq.result(Some(&Element::new("query", ns::MUC_OWNER).with_child(form.to_element()))));
     }

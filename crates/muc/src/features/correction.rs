@@ -2,13 +2,13 @@
 //!
 //! A tombstone has no origin id, and a room without an archive has no tombstones. So the room also keeps digests of the ids.
 
-use conclave_xmpp::{Feature, Message as MessageStanza, keyed_hash, ns};
+use conclave_xmpp::{Message as MessageStanza, keyed_hash, ns};
 
 use crate::archive::{Lookup, Revision};
 use crate::change::Retracted;
 use crate::features::retraction;
 use crate::refusal::Refusal;
-use crate::request::{Context, RoomRequest};
+use crate::request::RoomRequest;
 use crate::room::{Room, RoomState};
 
 /// How many digests a room keeps: those of 225 messages or more, in 7 KiB of its header record. Replicas apply this limit, so
@@ -28,11 +28,7 @@ pub(super) fn target(stanza: &MessageStanza) -> Result<Option<&str>, Refusal> {
 }
 
 /// Refuses a correction of the sender's message `id` if that is retracted. Returns a lookup if the archive must be searched first.
-pub(super) fn check(room: &Room, id: &str, request: &RoomRequest, context: &Context) -> Result<Option<Lookup>, Refusal> {
-    if !context.service.has(Feature::LastingRetractions) {
-        return Ok(None);
-    }
-
+pub(super) fn check(room: &Room, id: &str, request: &RoomRequest) -> Result<Option<Lookup>, Refusal> {
     // Most corrections follow at once, and the history has no retracted messages.
     let (existing, occupant) = room.must_be_occupant(&request.session)?;
     let mut own = existing.history.iter().filter(|message| message.occupant_id.as_ref() == Some(&occupant.id));
@@ -58,9 +54,8 @@ pub(super) fn check(room: &Room, id: &str, request: &RoomRequest, context: &Cont
 }
 
 /// See [`Retracted::id_digests`].
-pub(super) fn id_digests(existing: &RoomState, revision: &Revision, context: &Context) -> Vec<u64> {
-    let sender = revision.message.occupant_id.as_deref().filter(|_| context.service.has(Feature::ThoroughRetractions));
-    let Some(sender) = sender else { return Vec::new() };
+pub(super) fn id_digests(existing: &RoomState, revision: &Revision) -> Vec<u64> {
+    let Some(sender) = revision.message.occupant_id.as_deref() else { return Vec::new() };
     revision.ids().map(|id| digest(existing, sender, id)).collect()
 }
 

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use conclave_xmpp::{
-    BareJid, Condition, DataForm, Element, ErrorKind, Feature, Limit, Nick, Presence, Timestamp, is_dot_segment, keyed_hash, ns,
+    BareJid, Condition, DataForm, Element, ErrorKind, Limit, Nick, Presence, Timestamp, is_dot_segment, keyed_hash, ns,
 };
 
 use crate::affiliation::{Affiliate, Affiliation};
@@ -107,7 +107,6 @@ fn occupant_key(room: &Room, context: &Context) -> [u8; 32] {
 /// Decides the service's own request to create a room. One log entry holds the whole room, with its configuration and
 /// affiliations. The affiliations are validated against a temporary, empty room.
 pub(crate) fn decide_whole(room: &Room, asked: &Element, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
-    context.check_level(Feature::ServiceRequests)?;
     if !room.is_absent() {
         return Err(Refusal::conflict("the room already exists"));
     }

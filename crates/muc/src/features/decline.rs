@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use conclave_xmpp::{BareJid, Condition, Element, Feature, Jid, Nick, Session, StanzaError, StanzaName, StanzaWriter, ns};
+use conclave_xmpp::{BareJid, Condition, Element, Jid, Nick, Session, StanzaError, StanzaName, StanzaWriter, ns};
 
 use crate::affiliation::Affiliation;
 use crate::effect::{Audience, Effect, What};
@@ -94,11 +94,6 @@ fn inviters(room: &Room, existing: &RoomState, decliner: &BareJid, to: &Jid, con
     let account = to.to_bare();
     if account == *room.jid() {
         let nick = Nick::of(to).and_then(Result::ok);
-        if !context.service.has(Feature::RememberedInvitations) {
-            // Below this feature level the room does not store who invited whom. Fall back to the occupant who now has the nick,
-            // who is nearly always the inviter.
-            return nick.and_then(|nick| existing.occupants.get(&nick)).map(|bearer| bearer.jid.clone()).into_iter().collect();
-        }
         return invitations
             .filter(|invited| nick.as_ref() == Some(&invited.nick))
             .map(|invited| invited.inviter.clone())

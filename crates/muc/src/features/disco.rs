@@ -1,11 +1,11 @@
 //! Service discovery (XEP-0045 §6.4-6.6 and §7.12): what a client can learn about a room without joining it.
 
-use conclave_xmpp::{Element, Feature, Iq, IqKind, ns, result_set};
+use conclave_xmpp::{Element, Iq, IqKind, ns, result_set};
 
 use crate::config::{ConfigField, show_boolean};
 use crate::features::{archive, commands, nickname, room_info};
 use crate::refusal::Refusal;
-use crate::request::{RoomIq, RoomRequest, Service};
+use crate::request::{RoomIq, RoomRequest};
 use crate::room::{Outcome, Room, RoomState};
 
 /// §7.12: the disco node that returns the client's own reserved nick.
@@ -16,7 +16,7 @@ const PAGE_OCCUPANTS_MAX: usize = 200;
 
 pub(crate) const OCCUPANTS: ConfigField = ConfigField {
     var: "muc#roomconfig_showoccupants",
-    needs: Feature::RoomInfo,
+    needs: None,
     show: |var, config| show_boolean(var, "Non-occupants may see who is in the room", config.shows_occupants),
     set: |config, field, _| {
         config.shows_occupants = field.boolean()?;
@@ -27,7 +27,7 @@ pub(crate) const OCCUPANTS: ConfigField = ConfigField {
 pub(crate) fn info(iq: &RoomIq) -> Result<Outcome, Refusal> {
     check_get(iq.stanza)?;
     let payload = match iq.payload.attribute("node") {
-        None if iq.existing.is_hidden_from(&iq.request.session.jid, &iq.context.service) => of_hidden_room(&iq.context.service),
+        None if iq.existing.is_hidden_from(&iq.request.session.jid, &iq.context.service) => of_hidden_room(),
         None => of_room(iq),
         Some(OWN_NICK) => own_nick(iq.existing, iq.request),
         Some(node) => {
@@ -93,7 +93,7 @@ fn of_room(iq: &RoomIq) -> Element {
         .with("type", "text")
         .with("name", &room.name_of(existing));
     let feature = |var: &str| Element::new("feature", ns::DISCO_INFO).with("var", var);
-    let served = SERVED.iter().copied().chain(archive::features(existing, context)).chain(features_of_level(&context.service));
+    let served = SERVED.into_iter().chain(archive::features(existing).iter().copied()).chain(EXTENSIONS);
     Element::new("query", ns::DISCO_INFO)
         .with_child(identity)
         .with_children(served.chain(kind_of_room(existing)).map(feature))
@@ -101,9 +101,9 @@ fn of_room(iq: &RoomIq) -> Element {
 }
 
 /// What a stranger learns of a site-only room: enough to join it with a token.
-fn of_hidden_room(service: &Service) -> Element {
+fn of_hidden_room() -> Element {
     let identity = Element::new("identity", ns::DISCO_INFO).with("category", "conference").with("type", "text");
-    let features = SERVED.into_iter().chain(features_of_level(service)).chain(["muc_hidden", "muc_membersonly"]);
+    let features = SERVED.into_iter().chain(EXTENSIONS).chain(["muc_hidden", "muc_membersonly"]);
     let features = features.map(|var| Element::new("feature", ns::DISCO_INFO).with("var", var));
 
     Element::new("query", ns::DISCO_INFO).with_child(identity).with_children(features)
@@ -124,22 +124,19 @@ const SERVED: [&str; 11] = [
     ns::STANZA_ID,
 ];
 
-/// The disco features of rooms that depend on the cluster's feature level.
-fn features_of_level(service: &Service) -> impl Iterator<Item = &'static str> {
-    const ALL: &[(&str, Feature)] = &[
-        (ns::RETRACT, Feature::Retractions),
-        (ns::MODERATE, Feature::Retractions),
-        (ns::MODERATE_OLD, Feature::Retractions),
-        (ns::INVITE_TOKENS, Feature::InviteTokens),
-        (ns::VCARD, Feature::RoomAvatars),
-        (ns::COMMANDS, Feature::Hats),
-        (ns::HATS, Feature::Hats),
-        (ns::MODERATION, Feature::ModerationLog),
-        (ns::PRESENCE_VERSIONS, Feature::Versioning),
-        (ns::AFFILIATION_VERSIONS, Feature::Versioning),
-    ];
-    ALL.iter().filter(|(_, feature)| service.has(*feature)).map(|(namespace, _)| *namespace)
-}
+/// Further disco features of every room. They follow those of the archive.
+const EXTENSIONS: [&str; 10] = [
+    ns::RETRACT,
+    ns::MODERATE,
+    ns::MODERATE_OLD,
+    ns::INVITE_TOKENS,
+    ns::VCARD,
+    ns::COMMANDS,
+    ns::HATS,
+    ns::MODERATION,
+    ns::PRESENCE_VERSIONS,
+    ns::AFFILIATION_VERSIONS,
+];
 
 /// §16.3: the disco features that describe the room type, such as `muc_public` or `muc_hidden`.
 fn kind_of_room(existing: &RoomState) -> [&'static str; 6] {

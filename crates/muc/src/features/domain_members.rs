@@ -5,10 +5,9 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::BareJid;
 
 use crate::affiliation::{Affiliate, Affiliation};
-use crate::request::Service;
 use crate::room::RoomState;
 
 pub(super) struct Revoked {
@@ -17,8 +16,8 @@ pub(super) struct Revoked {
 }
 
 /// Whether a registration of `listed`, which has an affiliation, gets the mark.
-pub(super) fn is_marked(existing: &RoomState, listed: &BareJid, service: &Service) -> bool {
-    existing.affiliates.get(listed).map_or(service.has(Feature::DomainMembers), |record| record.is_of_domain)
+pub(super) fn is_marked(existing: &RoomState, listed: &BareJid) -> bool {
+    existing.affiliates.get(listed).is_none_or(|record| record.is_of_domain)
 }
 
 /// Removes the marked records that end when `listed` gets `affiliation`.

@@ -5,7 +5,7 @@
 
 pub(super) mod stripping;
 
-use conclave_xmpp::{Condition, ErrorKind, Feature, Nick, Stanza};
+use conclave_xmpp::{Condition, ErrorKind, Nick, Stanza};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Join};
@@ -83,8 +83,8 @@ pub(crate) fn assigned_voice(request: &RoomRequest, joining_role: Role) -> Optio
     (joining_role == Role::Visitor).then_some(assigned > Role::Visitor)
 }
 
-pub(crate) fn is_assigned_visitor(request: &RoomRequest, context: &Context) -> bool {
-    request.guard.assigned_role() == Some(Role::Visitor) && context.service.has(Feature::AssignedVisitors)
+pub(crate) fn is_assigned_visitor(request: &RoomRequest) -> bool {
+    request.guard.assigned_role() == Some(Role::Visitor)
 }
 
 /// Whether the backend has denied the occupant the voice that options and memberships give. A seat from before feature level 20

@@ -1,7 +1,7 @@
 //! Guests (XEP-0175). A guest gets a new name at each login, so a ban does not keep it out. Each room therefore decides whether
 //! guests enter at all, and with which role.
 
-use conclave_xmpp::{BareJid, Feature, Field, FieldKind, Jid, Nick, Stanza, ns};
+use conclave_xmpp::{BareJid, Field, FieldKind, Jid, Nick, Stanza, ns};
 
 use crate::affiliation::Affiliation;
 use crate::config::{ConfigField, RoomConfig, unknown_choice};
@@ -20,7 +20,7 @@ const CHOICES: [(&str, &str, Option<Role>); 3] = [
 
 pub(crate) const FIELD: ConfigField = ConfigField {
     var: "muc#roomconfig_guests",
-    needs: Feature::Guests,
+    needs: None,
     show: |var, config| {
         let chosen = CHOICES.iter().filter(|(.., role)| *role == config.guests).map(|(value, ..)| (*value).to_owned());
         let field = Field::multi(FieldKind::ListSingle, var, chosen).label("Guests without an account");
@@ -37,12 +37,12 @@ pub(crate) const FIELD: ConfigField = ConfigField {
 impl Service {
     /// Whether `jid` is a guest of this cluster. The setting `guests` does not matter: a session outlasts its change by a moment.
     pub fn is_guest(&self, jid: &Jid) -> bool {
-        jid.has_guest_name() && self.has(Feature::Guests) && !self.domains.is_remote(jid)
+        jid.has_guest_name() && !self.domains.is_remote(jid)
     }
 
     /// Whether guests may log in.
     pub fn has_guests(&self) -> bool {
-        self.guests && self.has(Feature::Guests) && self.domains.has_accounts
+        self.guests && self.domains.has_accounts
     }
 }
 

@@ -1,7 +1,7 @@
 //! XEP-0317 §3.2-3.7: the ad-hoc commands for hats. Admins create and assign hats; anyone may list them.
 
 use conclave_xmpp::element::escaped_len;
-use conclave_xmpp::{BareJid, Condition, DataForm, DataTable, Feature, Field, FieldKind, FormError, FormKind, Jid, Limit, ns};
+use conclave_xmpp::{BareJid, Condition, DataForm, DataTable, Field, FieldKind, FormError, FormKind, Jid, Limit, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, HatChange, HatStep};
@@ -48,7 +48,7 @@ pub(crate) const LIST_ASSIGNED: Command =
     for_admins("urn:xmpp:hats:commands:list-assigned", "List who wears which hat", list_assigned);
 
 const fn for_admins(node: &'static str, name: &'static str, run: Run) -> Command {
-    Command { node, name, needs: Feature::Hats, for_whom: Affiliation::Admin, form_type: ns::HATS_COMMANDS, run }
+    Command { node, name, for_whom: Affiliation::Admin, form_type: ns::HATS_COMMANDS, run }
 }
 
 fn create(call: &Call, form: Option<&DataForm>) -> Result<Step, Refusal> {
@@ -90,7 +90,7 @@ fn assign(call: &Call, form: Option<&DataForm>) -> Result<Step, Refusal> {
     let Some(form) = form else {
         return Ok(asked("Give somebody a hat", "Everybody in the room sees who wears it.", vec![person(), choice(call)?]));
     };
-    let (jid, (uri, hat)) = (jid(call, form)?, known(call, form)?);
+    let (jid, (uri, hat)) = (jid(form)?, known(call, form)?);
     if hat.wearers.contains(&jid) {
         return Ok(Step::Nothing);
     }
@@ -115,7 +115,7 @@ fn unassign(call: &Call, form: Option<&DataForm>) -> Result<Step, Refusal> {
     let Some(form) = form else {
         return Ok(asked("Take somebody's hat", "Everybody in the room sees that it is gone.", vec![person(), choice(call)?]));
     };
-    let (jid, (uri, hat)) = (jid(call, form)?, known(call, form)?);
+    let (jid, (uri, hat)) = (jid(form)?, known(call, form)?);
     if !hat.wearers.contains(&jid) {
         return Ok(Step::Nothing);
     }
@@ -170,8 +170,8 @@ fn known<'a>(call: &Call<'a>, form: &DataForm) -> Result<(&'a String, &'a Hat), 
 }
 
 /// The account that a submitted form names. A full JID is reduced to its bare JID, because admins see full JIDs in presences.
-fn jid(call: &Call, form: &DataForm) -> Result<BareJid, Refusal> {
-    let jid = Jid::parse_at(needed(form, JID)?.value()?.trim(), call.service.feature_level).map(|jid| jid.to_bare());
+fn jid(form: &DataForm) -> Result<BareJid, Refusal> {
+    let jid = Jid::parse_lenient(needed(form, JID)?.value()?.trim()).map(|jid| jid.to_bare());
     let jid = jid.map_err(|cause| Refusal::new(Condition::JidMalformed, format!("{JID}: {cause}")))?;
     if jid.local().is_none() {
         return Err(Refusal::new(Condition::JidMalformed, format!("{JID}: a hat cannot be assigned to a domain; name a user")));

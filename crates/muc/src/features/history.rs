@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Feature, Field, FieldKind, FullJid, Presence, Timestamp, ns};
+use conclave_xmpp::{BareJid, Field, FieldKind, FullJid, Presence, Timestamp, ns};
 
 use crate::archive::{Retention, place_of};
 use crate::change::{Change, HistoryWish};
@@ -19,7 +19,7 @@ const HISTORY_BYTES_MAX: usize = 512 * 1024;
 
 pub(crate) const LENGTH: ConfigField = ConfigField {
     var: "muc#roomconfig_historylength",
-    needs: Feature::Rooms,
+    needs: None,
     show: |var, config| {
         let value = config.history_length.to_string();
         Field::new(FieldKind::TextSingle, var, &value).label("Maximum number of history messages")
@@ -32,7 +32,7 @@ pub(crate) const LENGTH: ConfigField = ConfigField {
 
 pub(crate) const DEFAULT: ConfigField = ConfigField {
     var: "muc#roomconfig_defaulthistorymessages",
-    needs: Feature::Rooms,
+    needs: None,
     show: |var, config| {
         let value = config.default_history.to_string();
         Field::new(FieldKind::TextSingle, var, &value).label("Default number of history messages sent on join")

@@ -1,6 +1,6 @@
-//! Idle rooms. From feature level 3 on, a room records when it was last used.
+//! Idle rooms. A room records when it was last used.
 
-use conclave_xmpp::{Element, Feature, Timestamp, ns};
+use conclave_xmpp::{Element, Timestamp, ns};
 
 use crate::ClockGaps;
 use crate::features::destroy;
@@ -58,7 +58,6 @@ impl Room {
 /// Destroys the room if it is still idle. The check is repeated here, because a user may have joined since the room was selected
 /// for removal.
 pub(crate) fn destroy(room: &Room, asked: &Element, context: &Context) -> Result<Outcome, Refusal> {
-    context.check_level(Feature::ServiceRequests)?;
     let days = asked.attribute("idle-days").and_then(|days| days.parse().ok());
     let days: u32 = days.ok_or_else(|| Refusal::bad_request("the number of days is missing"))?;
     let end = asked.child("destroy", ns::MUC_OWNER).ok_or_else(|| Refusal::bad_request("the destroy element is missing"))?;

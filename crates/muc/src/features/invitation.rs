@@ -17,7 +17,7 @@ use crate::service_request::affiliation_item;
 /// then repeat the request to get the invitation.
 pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let RoomIq { room, existing, payload: asked, context, .. } = *iq;
-    let jid = BareJid::parse_at(asked.attribute("jid").unwrap_or_default(), context.service.feature_level);
+    let jid = BareJid::parse_lenient(asked.attribute("jid").unwrap_or_default());
     let jid = jid.map_err(|cause| Refusal::new(Condition::JidMalformed, cause.to_string()))?;
     admin::REASON.check(asked.attribute("reason").unwrap_or_default())?;
     match membership(existing, &jid, &context.service)? {

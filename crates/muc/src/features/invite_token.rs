@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use compact_str::CompactString;
 use conclave_xmpp::access::{Grant, OUTDATED_LOGIN};
-use conclave_xmpp::{BareJid, Condition, Element, Feature, IqKind, Presence, Timestamp, keyed_hash, ns};
+use conclave_xmpp::{BareJid, Condition, Element, IqKind, Presence, Timestamp, keyed_hash, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Admission, Change, Entry, InviteToken, Join, Moderation, TokenChange};
@@ -33,9 +33,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let RoomIq { existing, payload: asked, context, .. } = *iq;
     let asker = iq.asker();
     let kind = (iq.stanza.kind, asked.name());
-    if !context.service.has(Feature::InviteTokens)
-        || !matches!(kind, (IqKind::Set, "request" | "revoke") | (IqKind::Get, "tokens"))
-    {
+    if !matches!(kind, (IqKind::Set, "request" | "revoke") | (IqKind::Get, "tokens")) {
         return Err(Refusal::service_unavailable("the room does not support this request"));
     }
     if !may_invite(existing, asker.authority) {
@@ -74,7 +72,7 @@ fn issue(iq: &RoomIq, asker: &Asker) -> Result<Outcome, Refusal> {
     let hash = keyed_hash(&existing.occupant_key, &secret);
     let token = hex::encode(&hash[..TOKEN_BYTES]).into();
     let until = context.now.plus(u64::from(delay) * 1000);
-    let serial = removed_members::next_serial(existing, &context.service);
+    let serial = removed_members::next_serial(existing);
     let issued = InviteToken { token, creator: asker.jid.clone(), login_version, serial, until, left: number(asked, "counter")? };
     Ok(Outcome::Log(Change::Token(TokenChange::Issued(issued))))
 }

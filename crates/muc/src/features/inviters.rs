@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Feature, Timestamp};
+use conclave_xmpp::{BareJid, Timestamp};
 use rpds::RedBlackTreeMapSync;
 
 use crate::change::{Change, Entry, Invitations, Invited, Moderation};
@@ -47,7 +47,7 @@ pub(crate) fn decide(
     let is_recent = |invited: &&Invited| is_of_inviter(invited) && until < invited.until.plus(REPEAT_MS);
     let recent: BTreeSet<&BareJid> = valid(existing, context.now).filter(is_recent).map(|invited| &invited.invitee).collect();
     let invitees: Vec<BareJid> = invitees.into_iter().filter(|invitee| !recent.contains(invitee)).collect();
-    if invitees.is_empty() || !context.service.has(Feature::RememberedInvitations) {
+    if invitees.is_empty() {
         return memberships.map(Change::Moderate);
     }
     let (replaced, kept): (Vec<&Invited>, Vec<&Invited>) =

@@ -82,7 +82,7 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest, cont
     let seat = as_before(existing, &nick, replaces.as_ref(), seat, stanza);
     let history = history::wish(stanza, existing, &jid, context);
     let assigned_voice = guard::assigned_voice(request, role);
-    let is_assigned_visitor = guard::is_assigned_visitor(request, context);
+    let is_assigned_visitor = guard::is_assigned_visitor(request);
     let is_privileged = privilege::is_needed_to_join(room, stanza, request, context, role);
     let known = NamedVersions::of(stanza);
     let join = Join {
@@ -152,14 +152,14 @@ pub(crate) fn seat(stanza: &Presence, request: &RoomRequest, context: &Context) 
     let presence = cleaned(&stanza.payloads);
     message::check_size(&presence, context)?;
     PRESENCE.check_len(presence.as_str().len())?;
-    let presence = occupant_avatar::unmarked(&presence, stanza).unwrap_or_else(|| avatar::with_update(presence, stanza, context));
+    let presence = occupant_avatar::unmarked(&presence, stanza).unwrap_or_else(|| avatar::with_update(presence, stanza));
     let (session, lang) = (request.session.clone(), stanza.head.lang.clone());
     Ok(Seat { session, attachment: request.attachment, detached: None, presence, lang, follows: Follows::of(stanza) })
 }
 
 /// Keeps the stored presence in `seat` if the client rejoins with an unchanged presence.
 ///
-/// Since feature level 4, [`avatar::with_update`] adds an element to each new presence. An older stored presence lacks that
+/// [`avatar::with_update`] adds an element to each new presence. A stored presence from before feature level 4 lacks that
 /// element. Replacing it would look like a presence change to the other occupants.
 fn as_before(existing: &RoomState, nick: &Nick, replaces: Option<&FullJid>, seat: Seat, stanza: &Presence) -> Seat {
     match replaces.and_then(|jid| existing.occupants.get(nick)?.seat(jid)) {

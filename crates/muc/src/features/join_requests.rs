@@ -24,7 +24,7 @@ use crate::room::{Room, RoomState};
 
 pub(crate) const FIELD: ConfigField = ConfigField {
     var: "muc#roomconfig_joinrequests",
-    needs: Feature::JoinRequests,
+    needs: Some(Feature::JoinRequests),
     show: |var, config| show_boolean(var, "Users may ask the admins for membership", config.takes_requests),
     set: |config, field, _| {
         config.takes_requests = field.boolean()?;

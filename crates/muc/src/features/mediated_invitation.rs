@@ -2,9 +2,7 @@
 
 use compact_str::CompactString;
 use conclave_xmpp::stanza::ID_BYTES_MAX;
-use conclave_xmpp::{
-    BareJid, Condition, Element, Feature, Head, Jid, Limit, Message as MessageStanza, MessageKind, StanzaError, ns,
-};
+use conclave_xmpp::{BareJid, Condition, Element, Head, Jid, Limit, Message as MessageStanza, MessageKind, StanzaError, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::Moderation;
@@ -46,19 +44,12 @@ pub(crate) fn decide(sent: &RoomMessage, invites: &[&Element]) -> Result<Outcome
     let memberships = memberships(sent, existing, &passed)?;
     let invitees = passed.iter().map(|invitation| invitation.to.to_bare()).collect();
     let first = inviters::decide(existing, inviter, invitees, memberships, context);
-    let waits = context.service.has(Feature::OfflineInvitations);
-    let letter = |invitation: &Invitation| {
-        let error = undelivered(invitation, stanza, request, waits);
-        let (message, undelivered) = match is_withheld(invitation) {
-            true => (error, None),
-            false => (message(sent, existing, inviter, invitation), Some(error)),
-        };
-        Letter { room: room.jid().clone(), message, undelivered }
+    let letter = |invitation: &Invitation| Letter {
+        room: room.jid().clone(),
+        message: message(sent, existing, inviter, invitation),
+        undelivered: Some(undelivered(invitation, stanza, request)),
     };
-    Ok(Outcome::Letters {
-        first,
-        letters: invitations.iter().filter(|invitation| !(waits && is_withheld(invitation))).map(letter).collect(),
-    })
+    Ok(Outcome::Letters { first, letters: passed.into_iter().map(letter).collect() })
 }
 
 /// Checks that the occupant may invite others. In a members-only room, an invitation grants membership. So only admins and owners
@@ -159,9 +150,8 @@ pub fn invitation_from(from: &str, direct: Element) -> Vec<Element> {
 }
 
 /// The error for the inviter if the invitation is not delivered. It does not reveal whether the invitee blocks the inviter.
-fn undelivered(invitation: &Invitation, stanza: &MessageStanza, request: &RoomRequest, waits: bool) -> MessageStanza {
-    let or = if waits { "it takes no message now" } else { "it is not online" };
-    let text = format!("the invitation did not reach {}: there is no such account, or {or}", invitation.to);
+fn undelivered(invitation: &Invitation, stanza: &MessageStanza, request: &RoomRequest) -> MessageStanza {
+    let text = format!("the invitation did not reach {}: there is no such account, or it takes no message now", invitation.to);
     let error = StanzaError::new(Condition::RecipientUnavailable).text(text).to_element();
     let to = Jid::from(request.session.jid.clone());
     MessageStanza { head: head(to, stanza.head.id.clone()), kind: MessageKind::Error, payloads: vec![error] }

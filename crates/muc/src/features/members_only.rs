@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Feature, Field, FieldKind, Nick};
+use conclave_xmpp::{BareJid, Field, FieldKind, Nick};
 
 use crate::affiliation::Affiliation;
 use crate::config::{ConfigField, RoomConfig, show_boolean, unknown_choice};
@@ -17,7 +17,7 @@ use crate::status::StatusCode;
 
 pub(crate) const FIELD: ConfigField = ConfigField {
     var: "muc#roomconfig_membersonly",
-    needs: Feature::Rooms,
+    needs: None,
     show: |var, config| show_boolean(var, "Only members may join", config.members_only),
     set: |config, field, _| {
         config.members_only = field.boolean()?;
@@ -27,7 +27,7 @@ pub(crate) const FIELD: ConfigField = ConfigField {
 
 pub(crate) const ALLOW_INVITES: ConfigField = ConfigField {
     var: "muc#roomconfig_allowinvites",
-    needs: Feature::Rooms,
+    needs: None,
     show: |var, config| show_boolean(var, "Members may invite others, who then become members", config.allow_invites),
     set: |config, field, _| {
         config.allow_invites = field.boolean()?;
@@ -44,7 +44,7 @@ pub(crate) const ALLOW_MEMBER_INVITES: ConfigField = ConfigField {
 
 pub(crate) const MEMBER_LIST: ConfigField = ConfigField {
     var: "muc#roomconfig_getmemberlist",
-    needs: Feature::Rooms,
+    needs: None,
     show: |var, config| {
         let values = config.member_list.iter().map(|role| role.as_str().to_owned());
         let field = Field::multi(FieldKind::ListMulti, var, values).label("Who may read the member list");

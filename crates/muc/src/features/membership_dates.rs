@@ -18,7 +18,7 @@ use crate::state::affiliate_in;
 
 pub(crate) const FIELD: ConfigField = ConfigField {
     var: "muc#roomconfig_archivesincemembership",
-    needs: Feature::MembershipDates,
+    needs: Some(Feature::MembershipDates),
     show: |var, config| {
         show_boolean(var, "Members read no messages from before their membership", config.archive_since_membership)
     },

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use conclave_xmpp::delay::delay;
 use conclave_xmpp::{
-    BareJid, Element, Feature, Fragment, Head, Jid, Message as MessageStanza, MessageKind, Nick, StanzaName, StanzaWriter,
-    Timestamp, ns, stanza_text,
+    BareJid, Element, Fragment, Head, Jid, Message as MessageStanza, MessageKind, Nick, StanzaName, StanzaWriter, Timestamp, ns,
+    stanza_text,
 };
 
 use crate::affiliation::{Affiliate, Affiliation};
@@ -19,7 +19,7 @@ use crate::room::{Room, RoomState};
 
 pub(crate) const FIELD: ConfigField = ConfigField {
     var: "muc#roomconfig_forwardmentions",
-    needs: Feature::Mentions,
+    needs: None,
     show: |var, config| {
         show_boolean(var, "Members who are not in the room get messages that mention them", config.forward_mentions)
     },

@@ -44,7 +44,7 @@ pub(crate) fn decide(sent: &RoomMessage) -> Result<Outcome, Refusal> {
         None => said.slowed = turn?,
     }
     if let Some(id) = corrected
-        && let Some(lookup) = correction::check(room, id, request, context)?
+        && let Some(lookup) = correction::check(room, id, request)?
     {
         return Ok(Outcome::LookUp(Box::new(lookup)));
     }

@@ -1,10 +1,10 @@
 //! A member at another server can wish for copies of the talk. They go to its bare JID, and its server wakes the phones
-//! that are not in the room. Siskin and Snikket for iOS use this extension of Tigase. Since feature level 21.
+//! that are not in the room. Siskin and Snikket for iOS use this extension of Tigase.
 
 use std::sync::Arc;
 
 use conclave_xmpp::talk::OFFLINE_COPY_ID;
-use conclave_xmpp::{BareJid, Condition, DataForm, Element, Feature, Field, Jid, Message, Stanza, ns};
+use conclave_xmpp::{BareJid, Condition, DataForm, Element, Field, Jid, Message, Stanza, ns};
 
 use crate::change::Change;
 use crate::config::show_boolean;
@@ -34,7 +34,7 @@ pub struct OfflineCopies {
 
 /// This cluster pushes for its own accounts.
 fn can_wish(jid: &BareJid, service: &Service) -> bool {
-    service.has(Feature::OfflineCopies) && service.domains.is_remote(jid) && jid.local().is_some()
+    service.domains.is_remote(jid) && jid.local().is_some()
 }
 
 fn has_wish(existing: &RoomState, jid: &BareJid) -> bool {
@@ -102,7 +102,6 @@ pub(super) fn decide_import(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let wants_copies = is_marked(iq.payload);
 
     if wants_copies && !has_wish(iq.existing, &jid) {
-        iq.context.check_level(Feature::OfflineCopies)?;
         if !can_wish(&jid, &iq.context.service) {
             return Err(Refusal::not_allowed("an account of this cluster gets pushes instead"));
         }

@@ -1,6 +1,6 @@
 //! Password-protected rooms (XEP-0045 §7.2.5). A room is protected if and only if it has a password.
 
-use conclave_xmpp::{BareJid, DataForm, Feature, Field, FieldKind, FormError, Presence, ns};
+use conclave_xmpp::{BareJid, DataForm, Field, FieldKind, FormError, Presence, ns};
 
 use crate::config::{ConfigField, RoomConfig, show_boolean, text_of};
 use crate::refusal::Refusal;
@@ -14,7 +14,7 @@ const SECRET_VAR: &str = "muc#roomconfig_roomsecret";
 
 pub(crate) const PROTECTED: ConfigField = ConfigField {
     var: PROTECTED_VAR,
-    needs: Feature::Rooms,
+    needs: None,
     show: |var, config| show_boolean(var, "A password is required to join", config.secret.is_some()),
     // Only validate the value here. `settle` applies it, together with the form's password field.
     set: |_, field, _| field.boolean().map(|_| ()),
@@ -22,7 +22,7 @@ pub(crate) const PROTECTED: ConfigField = ConfigField {
 
 pub(crate) const SECRET: ConfigField = ConfigField {
     var: SECRET_VAR,
-    needs: Feature::Rooms,
+    needs: None,
     show: |var, config| Field::new(FieldKind::TextPrivate, var, config.secret.as_deref().unwrap_or_default()).label("Password"),
     set: |config, field, _| {
         config.secret = Some(text_of(field, SECRET_CHARS_MAX)?).filter(|secret| !secret.is_empty());

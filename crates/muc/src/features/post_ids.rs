@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use compact_str::CompactString;
-use conclave_xmpp::{Condition, ErrorKind, Feature};
+use conclave_xmpp::{Condition, ErrorKind};
 
 use crate::change::Announcement;
 use crate::clock::ClockTime;
@@ -63,8 +63,8 @@ pub(crate) fn check_capacity(existing: &RoomState, context: &Context) -> Result<
     Ok(())
 }
 
-pub(crate) fn retry_window(context: &Context) -> Option<Range<ClockTime>> {
-    context.service.has(Feature::LastingPostIds).then(|| context.clock..context.clock.plus(RETRY_WINDOW_MS))
+pub(crate) fn retry_window(context: &Context) -> Range<ClockTime> {
+    context.clock..context.clock.plus(RETRY_WINDOW_MS)
 }
 
 /// Remembers the id of an announcement, and forgets the expired ones.

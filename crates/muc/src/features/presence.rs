@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use compact_str::CompactString;
-use conclave_xmpp::{BareJid, Feature, Field, FieldKind, Fragment, Nick, Presence, Session};
+use conclave_xmpp::{BareJid, Field, FieldKind, Fragment, Nick, Presence, Session};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Entry};
@@ -20,7 +20,7 @@ use crate::steps::counted;
 
 pub(crate) const WHOIS: ConfigField = ConfigField {
     var: "muc#roomconfig_whois",
-    needs: Feature::Rooms,
+    needs: None,
     show: |var, config| {
         let value = if config.non_anonymous { "anyone" } else { "moderators" };
         let field = Field::new(FieldKind::ListSingle, var, value).label("Who may see real JIDs");
@@ -38,7 +38,7 @@ pub(crate) const WHOIS: ConfigField = ConfigField {
 
 pub(crate) const BROADCAST: ConfigField = ConfigField {
     var: "muc#roomconfig_presencebroadcast",
-    needs: Feature::Rooms,
+    needs: None,
     show: |var, config| {
         let shown = [Role::Moderator, Role::Participant, Role::Visitor, Role::None];
         let values = shown.into_iter().filter(|role| config.presence_broadcast.shows(*role)).map(|role| role.as_str().to_owned());

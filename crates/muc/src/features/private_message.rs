@@ -1,7 +1,7 @@
 //! Private messages to one occupant (XEP-0045 §7.5).
 
 use conclave_xmpp::{
-    BareJid, Condition, Element, Encoded, ErrorKind, Feature, Field, FieldKind, FullJid, Message as MessageStanza, Nick, Session,
+    BareJid, Condition, Element, Encoded, ErrorKind, Field, FieldKind, FullJid, Message as MessageStanza, Nick, Session,
     StanzaError, StanzaName, StanzaWriter, ns,
 };
 
@@ -28,7 +28,7 @@ const CHOICES: [(&str, &str, AllowPm); 5] = [
 
 pub(crate) const FIELD: ConfigField = ConfigField {
     var: "muc#roomconfig_allowpm",
-    needs: Feature::Rooms,
+    needs: None,
     show: |var, config| {
         let field = Field::new(FieldKind::ListSingle, var, form_value(config.allow_pm)).label("Who may send private messages");
         CHOICES.iter().fold(field, |field, (label, value, _)| field.option(label, value))

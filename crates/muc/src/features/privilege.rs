@@ -1,6 +1,6 @@
 //! What only a service admin's rights allow. The room decides an admin's request a second time, without those rights.
 
-use conclave_xmpp::{BareJid, Feature, Iq, Presence, Stanza, ns};
+use conclave_xmpp::{BareJid, Iq, Presence, Stanza, ns};
 
 use crate::change::{Change, Item};
 use crate::config::{RoomConfig, short_name};
@@ -39,8 +39,7 @@ impl Context {
 
 /// Whether a join that gives `role` would be refused, or give less, without the rights of a service admin.
 pub(super) fn is_needed_to_join(room: &Room, stanza: &Presence, request: &RoomRequest, context: &Context, role: Role) -> bool {
-    let service = &context.service;
-    if !service.has(Feature::PrivilegedSeats) || !service.is_run_by(&request.session.jid.to_bare()) {
+    if !context.service.is_run_by(&request.session.jid.to_bare()) {
         return false;
     }
 
@@ -55,7 +54,7 @@ pub(super) fn is_needed_to_join(room: &Room, stanza: &Presence, request: &RoomRe
 pub(super) fn lowest_role(occupant: &Occupant, service: &Service) -> Role {
     if !service.is_run_by(&occupant.jid) {
         Role::None
-    } else if occupant.is_privileged || !service.has(Feature::PrivilegedSeats) {
+    } else if occupant.is_privileged {
         occupant.role
     } else {
         occupant.role.min(Role::Participant)

@@ -3,13 +3,13 @@
 
 use std::collections::BTreeSet;
 
-use conclave_xmpp::{BareJid, DataForm, Element, Feature, Field, FieldKind, FormError, Jid};
+use conclave_xmpp::{BareJid, DataForm, Element, Field, FieldKind, FormError, Jid};
 
 use crate::affiliation::Affiliation;
 use crate::change::Moderation;
 use crate::features::admin;
 use crate::refusal::Refusal;
-use crate::request::{Context, RoomIq};
+use crate::request::RoomIq;
 use crate::room::RoomState;
 use crate::service_request::affiliation_item;
 
@@ -17,10 +17,7 @@ const ADMINS_VAR: &str = "muc#roomconfig_roomadmins";
 const OWNERS_VAR: &str = "muc#roomconfig_roomowners";
 
 /// The form fields with the current admins and owners.
-pub(crate) fn fields(existing: &RoomState, context: &Context) -> Vec<Field> {
-    if !context.service.has(Feature::RankLists) {
-        return Vec::new();
-    }
+pub(crate) fn fields(existing: &RoomState) -> Vec<Field> {
     let field = |var, label, affiliation| {
         let jids = bearers(existing, affiliation).into_iter().map(|jid| jid.to_string());
         Field::multi(FieldKind::JidMulti, var, jids).label(label)
@@ -31,9 +28,6 @@ pub(crate) fn fields(existing: &RoomState, context: &Context) -> Vec<Field> {
 /// Computes the affiliation changes for the owner and admin lists in `form`. Returns `None` if the lists change nothing. The
 /// changes must pass the same checks as a `muc#admin` request.
 pub(crate) fn decide(iq: &RoomIq, form: &DataForm) -> Result<Option<Moderation>, Refusal> {
-    if !iq.context.service.has(Feature::RankLists) {
-        return Ok(None);
-    }
     let items = items(iq.existing, submitted(iq.existing, form, OWNERS_VAR)?, submitted(iq.existing, form, ADMINS_VAR)?);
     if items.is_empty() {
         return Ok(None);

@@ -1,7 +1,7 @@
 //! Registering with a room (XEP-0045 §7.10): an account that has an affiliation reserves a nick. Any other asks to join, if
 //! the room takes requests.
 
-use conclave_xmpp::{BareJid, DataForm, Element, Feature, Field, FieldKind, FormError, FormKind, IqKind, Nick, ns};
+use conclave_xmpp::{BareJid, DataForm, Element, Field, FieldKind, FormError, FormKind, IqKind, Nick, ns};
 
 use crate::affiliation::{Affiliate, Affiliation};
 use crate::change::{Change, Moderation};
@@ -16,7 +16,7 @@ pub(super) const NICK_VAR: &str = "muc#register_roomnick";
 
 pub(crate) const ENFORCE: ConfigField = ConfigField {
     var: "muc#roomconfig_reservednick",
-    needs: Feature::Rooms,
+    needs: None,
     show: |var, config| show_boolean(var, "Users must use their registered nickname", config.enforce_nick),
     set: |config, field, _| {
         config.enforce_nick = field.boolean()?;
@@ -56,7 +56,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
         admin::check_places(existing, 1)?;
     }
     let affiliation = existing.affiliation(&jid);
-    let is_of_domain = domain_members::is_marked(existing, &jid, &iq.context.service);
+    let is_of_domain = domain_members::is_marked(existing, &jid);
     Ok(Outcome::Log(Change::Register { jid, nick, affiliation, is_of_domain, wants_copies }))
 }
 

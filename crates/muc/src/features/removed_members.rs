@@ -3,12 +3,11 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::BareJid;
 use rpds::RedBlackTreeMapSync;
 
 use crate::affiliation::Affiliation;
 use crate::change::InviteToken;
-use crate::request::Service;
 use crate::room::RoomState;
 
 /// The most removals that a room notes, because it keeps them in memory. One more revokes its tokens.
@@ -19,11 +18,7 @@ const REMOVALS_MAX: usize = 1000;
 pub type Removals = RedBlackTreeMapSync<Arc<str>, u64>;
 
 /// The serial of a new token.
-pub(super) fn next_serial(existing: &RoomState, service: &Service) -> u64 {
-    if !service.has(Feature::RemovedMembers) {
-        return 0;
-    }
-
+pub(super) fn next_serial(existing: &RoomState) -> u64 {
     // The newest token may be gone, while an older one keeps the removals that name its serial.
     let serials = existing.invite_tokens.iter().map(|token| token.serial).chain(existing.removals.values().copied());
     serials.max().unwrap_or(0) + 1

@@ -14,7 +14,7 @@ const DAY_MS: u64 = 86_400_000;
 
 pub(crate) const DAYS: ConfigField = ConfigField {
     var: "muc#roomconfig_archivedays",
-    needs: Feature::Archives,
+    needs: None,
     show: |var, config| {
         let label = "Days to keep messages in the archive; 0 for the service limit";
         Field::new(FieldKind::TextSingle, var, &config.archive_days.to_string()).label(label)
@@ -27,7 +27,7 @@ pub(crate) const DAYS: ConfigField = ConfigField {
 
 pub(crate) const MESSAGES: ConfigField = ConfigField {
     var: "muc#roomconfig_archivemessages",
-    needs: Feature::Archives,
+    needs: None,
     show: |var, config| {
         let label = "Maximum number of messages in the archive; 0 for no limit";
         Field::new(FieldKind::TextSingle, var, &config.archive_messages.to_string()).label(label)
@@ -40,7 +40,7 @@ pub(crate) const MESSAGES: ConfigField = ConfigField {
 
 pub(crate) const KEEP: ConfigField = ConfigField {
     var: "muc#roomconfig_keeparchive",
-    needs: Feature::Archives,
+    needs: None,
     show: |var, config| {
         let label = "If this persistent room is destroyed, service admins can recover its archive for a month";
         show_boolean(var, label, config.keeps_archive)

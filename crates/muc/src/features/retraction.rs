@@ -155,9 +155,6 @@ struct Wipe {
 fn left_to_wipe(room: &BareJid, existing: &RoomState, id: &str, found: Vec<Revision>, context: &Context) -> Option<Wipe> {
     let is_unknown = found.is_empty() && !is_noted_as_retracted(existing, id);
     let mut revisions = to_wipe(room, existing, found, context);
-    if !context.service.has(Feature::MessageCalls) {
-        return Some(Wipe { id: id.into(), revisions });
-    }
 
     revisions.extend(is_unknown.then(|| as_remembered(existing, id)));
     for revision in &mut revisions {
@@ -173,15 +170,14 @@ fn to_wipe(room: &BareJid, existing: &RoomState, revisions: Vec<Revision>, conte
     let members = if context.service.has(Feature::DirectWipes) { Members::All } else { Members::Absent };
     let mut told = BTreeSet::new();
     let to_log = |revision: Revision| {
-        let id_digests = correction::id_digests(existing, &revision, context);
-        let content = revision.content.filter(|_| context.service.has(Feature::LastingRetractions));
-        let mut mentioned = content.map(|content| mention::receivers(room, existing, &content, members)).unwrap_or_default();
+        let id_digests = correction::id_digests(existing, &revision);
+        let mut mentioned =
+            revision.content.map(|content| mention::receivers(room, existing, &content, members)).unwrap_or_default();
         mentioned.retain(|member| told.len() < MENTIONED_MAX && told.insert(member.clone()));
         Retracted { mentioned, id_digests, ..revision.message }
     };
 
-    let can_log = context.service.has(Feature::WipedCorrections);
-    revisions.into_iter().filter(|revision| can_log && !revision.is_wiped).map(to_log).collect()
+    revisions.into_iter().filter(|revision| !revision.is_wiped).map(to_log).collect()
 }
 
 /// The size limit for a retraction's content while a disk is full. A larger retraction keeps only the elements that identify the
@@ -200,9 +196,6 @@ pub(crate) fn decide_own(
     request: &RoomRequest,
     context: &Context,
 ) -> Result<Outcome, Refusal> {
-    if !context.service.has(Feature::Retractions) {
-        return Ok(Outcome::Log(Change::Message(Said { slowed: turn?, ..said })));
-    }
     let Some(revisions) = revisions(existing, &lookup, request) else { return Ok(Outcome::LookUp(Box::new(lookup))) };
     check_looked_up(existing, &lookup, &revisions, request)?;
 
@@ -218,7 +211,7 @@ pub(crate) fn decide_own(
         (true, _) => said.content = without_text(&lookup.id),
         (false, turn) => said.slowed = turn?,
     }
-    if context.service.has(Feature::LastingRetractions) && corrects_another(&said.content, &revisions) {
+    if corrects_another(&said.content, &revisions) {
         said.content = without_text(&lookup.id);
     }
 
@@ -303,9 +296,6 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let (Some(asked), IqKind::Set) = (asked, iq.stanza.kind) else {
         return Err(Refusal::bad_request("a moderation request must be an IQ set with the message id and a retract element"));
     };
-    if !context.service.has(Feature::Retractions) {
-        return Err(Refusal::service_unavailable("nodes of an older version cannot retract messages; upgrade the cluster first"));
-    }
     if occupant.role < Role::Moderator {
         return Err(Refusal::forbidden("only moderators can retract the messages of others"));
     }

@@ -1,6 +1,6 @@
 //! §16.5.4, the form `muc#roominfo`: the information that a room gives to anyone who knows its address.
 
-use conclave_xmpp::{BareJid, DataForm, Feature, Field, FieldKind, FormError, FormKind, ns};
+use conclave_xmpp::{BareJid, DataForm, Field, FieldKind, FormError, FormKind, ns};
 
 use crate::affiliation::Affiliation;
 use crate::config::{ConfigField, show_boolean, text_of};
@@ -18,15 +18,13 @@ const URL_CHARS_MAX: usize = 1000;
 /// The configuration field for the room's contact JIDs. An owner's JID is published only if it is listed in this field.
 pub(crate) const CONTACTS: ConfigField = ConfigField {
     var: "muc#roomconfig_contactjid",
-    needs: Feature::RoomInfo,
+    needs: None,
     show: |var, config| {
         let contacts = config.contacts.iter().map(BareJid::to_string);
         Field::multi(FieldKind::JidMulti, var, contacts).label("Owners to list as public contacts")
     },
-    set: |config, field, service| {
-        let jid = |text: &String| {
-            BareJid::parse_at(text, service.feature_level).map_err(|cause| FormError::new(&field.var, cause.to_string()))
-        };
+    set: |config, field, _| {
+        let jid = |text: &String| BareJid::parse_lenient(text).map_err(|cause| FormError::new(&field.var, cause.to_string()));
         let contacts: Vec<BareJid> = field.values.iter().filter(|text| !text.is_empty()).map(jid).collect::<Result<_, _>>()?;
         if contacts.len() > CONTACTS_MAX {
             return Err(FormError::forbidden(&field.var, format!("must have at most {CONTACTS_MAX} addresses")));
@@ -38,7 +36,7 @@ pub(crate) const CONTACTS: ConfigField = ConfigField {
 
 pub(crate) const LOGS: ConfigField = ConfigField {
     var: "muc#roomconfig_logs",
-    needs: Feature::RoomInfo,
+    needs: None,
     show: |var, config| Field::new(FieldKind::TextSingle, var, &config.logs).label("URL of public logs"),
     set: |config, field, _| {
         let logs = text_of(field, URL_CHARS_MAX)?;

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Condition, Feature, PresenceKind, Stanza, Timestamp, keyed_hash};
+use conclave_xmpp::{BareJid, Condition, PresenceKind, Stanza, Timestamp, keyed_hash};
 
 use crate::ClockGaps;
 use crate::change::Destruction;
@@ -42,8 +42,7 @@ impl RoomTombstone {
 
     fn lasts(&self, context: &Context) -> bool {
         let Context { service, now, .. } = context;
-        let delays = service.has(Feature::TombstoneDelays);
-        *now < self.until.plus(if delays { Self::delay_ms(&service.clock_gaps, *now) } else { 0 })
+        *now < self.until.plus(Self::delay_ms(&service.clock_gaps, *now))
     }
 }
 

@@ -1,7 +1,5 @@
 //! The service retracts a message, as a moderator would (XEP-0425). A program retries, so a repeated retraction logs nothing.
 
-use conclave_xmpp::Feature;
-
 use crate::archive::Revision;
 use crate::change::Retraction;
 use crate::features::retraction;
@@ -10,15 +8,14 @@ use crate::request::RoomIq;
 use crate::room::Outcome;
 
 pub(super) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
-    let RoomIq { room, existing, payload, request, context, .. } = *iq;
-    context.check_level(Feature::MessageCalls)?;
+    let RoomIq { room, existing, payload, request, .. } = *iq;
 
     let id = payload.attribute("id").unwrap_or_default();
     let reason = payload.attribute("reason").filter(|reason| !reason.is_empty()).map(str::to_owned);
 
     // Each archived notice of a purge would push an innocent message out of the room's limit.
     let is_limited = existing.archive.is_some() && existing.config.archive_messages > 0;
-    let feed_only = is_limited && payload.attribute("purge").is_some() && context.service.has(Feature::FeedOnlyMessages);
+    let feed_only = is_limited && payload.attribute("purge").is_some();
 
     // The file has the notice already.
     let feed_only = feed_only || payload.attribute("import").is_some();

@@ -1,6 +1,6 @@
 //! For strangers, a site-only room is members-only. So its owner can admit one partner, and no other server.
 
-use conclave_xmpp::{Feature, Field, FieldKind, Jid, Stanza, ns};
+use conclave_xmpp::{Field, FieldKind, Jid, Stanza, ns};
 
 use crate::affiliation::Affiliation;
 use crate::config::{ConfigField, RoomConfig, unknown_choice};
@@ -17,7 +17,7 @@ const CHOICES: [(&str, &str, Option<bool>); 3] = [
 
 pub(crate) const FIELD: ConfigField = ConfigField {
     var: "muc#roomconfig_siteonly",
-    needs: Feature::SiteOnlyRooms,
+    needs: None,
     show: |var, config| {
         let chosen = CHOICES.iter().filter(|(.., choice)| *choice == config.site_only).map(|(value, ..)| (*value).to_owned());
         let field = Field::multi(FieldKind::ListSingle, var, chosen).label("Users of other servers need membership");

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{Condition, ErrorKind, Feature, Field, FieldKind, ns};
+use conclave_xmpp::{Condition, ErrorKind, Field, FieldKind, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::Slowed;
@@ -26,7 +26,7 @@ const LEGACY_SPEAKERS_MAX: usize = 1000;
 
 pub(crate) const FIELD: ConfigField = ConfigField {
     var: "muc#roomconfig_slow_mode_duration",
-    needs: Feature::SlowMode,
+    needs: None,
     show: |var, config| {
         let field = Field::new(FieldKind::TextSingle, var, &config.slow_mode_seconds.to_string());
         field.label("Slow mode: seconds that each user must wait between messages; 0 to disable").range(0, SECONDS_MAX)
@@ -72,8 +72,7 @@ pub(crate) fn check(sent: &RoomMessage, existing: &RoomState, occupant: &Occupan
     }
 
     let speakers_max = context.service.occupants_max.saturating_mul(SPEAKERS_PER_OCCUPANT);
-    let speakers_max = context.service.has(Feature::LastingPostIds).then_some(speakers_max);
-    Ok(Some(Slowed { spoke: context.clock, speakers_max }))
+    Ok(Some(Slowed { spoke: context.clock, speakers_max: Some(speakers_max) }))
 }
 
 fn milliseconds(existing: &RoomState) -> u64 {

@@ -1,6 +1,6 @@
 //! A room's subject (XEP-0045 §7.2.15, §7.3, §8.1). Every newcomer gets a subject message, which is empty if no subject is set.
 
-use conclave_xmpp::{BareJid, Element, Feature, Limit, Message as MessageStanza, ns};
+use conclave_xmpp::{BareJid, Element, Limit, Message as MessageStanza, ns};
 
 use crate::change::{Change, Entry, Said};
 use crate::config::{ConfigField, show_boolean};
@@ -18,7 +18,7 @@ pub const SUBJECT: Limit = Limit::chars("a subject", 4000);
 
 pub(crate) const FIELD: ConfigField = ConfigField {
     var: "muc#roomconfig_changesubject",
-    needs: Feature::Rooms,
+    needs: None,
     show: |var, config| show_boolean(var, "Participants may change the subject", config.change_subject),
     set: |config, field, _| {
         config.change_subject = field.boolean()?;

@@ -7,7 +7,7 @@
 //! When a ban expires, the affiliation becomes `none`: a former member regains neither its membership nor its reserved nick. When
 //! a mute expires, a former moderator becomes a participant.
 
-use conclave_xmpp::{BareJid, Element, Feature, Nick, Timestamp, ns};
+use conclave_xmpp::{BareJid, Element, Nick, Timestamp, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Item, Mute, Unmute};
@@ -46,7 +46,6 @@ pub(crate) fn has_end(item: &Element) -> bool {
 /// Parses and validates the expiry in an `<item/>` of a muc#admin request.
 pub(crate) fn end_of(item: &Element, context: &Context) -> Result<Option<Expiry>, Refusal> {
     let Some(ends) = item.child("ends", ns::MODERATION) else { return Ok(None) };
-    context.check_level(Feature::TimedModeration)?;
     let milliseconds = match (ends.attribute("after"), ends.attribute("at")) {
         (Some(seconds), None) => seconds.parse().ok().map(|seconds: u64| seconds.saturating_mul(1000)),
         (None, Some(at)) => Timestamp::parse(at).map(|at| at.0.saturating_sub(context.now.0)),

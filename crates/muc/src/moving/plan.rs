@@ -160,7 +160,7 @@ impl ImportPlan {
 
     /// A room refuses the options of a higher feature level.
     fn options(&self, config: &RoomConfig) -> RoomOptions {
-        let known = FIELDS.iter().filter(|field| field.needs.exists_at(self.feature_level));
+        let known = FIELDS.iter().filter(|field| field.exists_at(self.feature_level));
         known.map(|field| (field.var.to_owned(), (field.show)(field.var, config).values)).collect()
     }
 

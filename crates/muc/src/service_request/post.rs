@@ -35,7 +35,7 @@ impl Post {
     }
 
     /// Whether [`ServiceRequest::Say`] has all fields of the post.
-    pub(crate) fn is_plain(&self) -> bool {
+    fn is_plain(&self) -> bool {
         self.json.is_none() && self.subject.is_none() && self.from.is_none()
     }
 

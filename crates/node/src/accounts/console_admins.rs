@@ -2,7 +2,7 @@
 
 use conclave_accounts::AccountRequest;
 use conclave_cluster::meta::{Actor, CheckedLogin, ConsoleRequest};
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::BareJid;
 
 use super::{AccountError, AccountStore};
 
@@ -41,9 +41,6 @@ impl AccountStore {
 
     /// Also waits for the other nodes, because a load balancer may send the admin's next call to any of them.
     pub async fn ask_console(&self, request: ConsoleRequest) -> Result<(), AccountError> {
-        // An older leader could not decode the request.
-        self.meta().check_level(Feature::ConsoleAdmins).map_err(|refusal| AccountError::Unreachable(refusal.to_string()))?;
-
         self.ask(request.into()).await?;
         self.cluster.wait_for_peers().await;
         Ok(())
@@ -51,7 +48,7 @@ impl AccountStore {
 
     /// Meta refuses the change of a console admin, unless `actor` is the admin socket.
     pub(super) async fn change_as(&self, request: AccountRequest, actor: &Actor) -> Result<(), AccountError> {
-        if *actor == Actor::Socket && self.meta().has(Feature::ConsoleAdmins) {
+        if *actor == Actor::Socket {
             return self.ask_console(ConsoleRequest::Change(request)).await;
         }
         self.change(request).await

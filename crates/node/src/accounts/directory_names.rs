@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_cluster::meta::{FullName, TeamRequest};
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::BareJid;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tracing::warn;
@@ -49,11 +49,8 @@ impl DirectoryNames {
     }
 
     fn enqueue(&self, account: &BareJid, name: &str) -> Result<(), String> {
-        let meta = self.accounts.meta();
-        meta.check_level(Feature::FullNames).map_err(|refusal| refusal.to_string())?;
-
         let name = FullName::parse(name)?;
-        if meta.teams().full_name(account) == Some(&name) {
+        if self.accounts.meta().teams().full_name(account) == Some(&name) {
             return Ok(());
         }
         self.queue

@@ -8,7 +8,7 @@ use conclave_cluster::meta::{
     AccountInvitation, Actor, ApiToken, FullName, InvitationId, InvitationKind, InvitationUse, Issuer, MetaRequest,
     PendingInvitation, TeamId,
 };
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::BareJid;
 use tokio::sync::SemaphorePermit;
 use tokio::time::timeout;
 use tracing::info;
@@ -94,9 +94,6 @@ impl AccountStore {
     }
 
     async fn add_invitation(&self, invitation: AccountInvitation) -> Result<NewInvitation, AccountError> {
-        // An older leader would drop the fields that it does not know.
-        self.meta().check_level_of_invitation(&invitation).map_err(|refusal| AccountError::Unreachable(refusal.to_string()))?;
-
         let _turn = self.turn().await?;
         let token = new_token();
         let digest = ApiToken::digest_of(&token);
@@ -131,10 +128,6 @@ impl AccountStore {
 
     /// Takes no turn, so that clients cannot keep an operator waiting.
     pub async fn withdraw_invitation(&self, id: InvitationId) -> Result<(), AccountError> {
-        // An older leader could not decode the request.
-        self.meta()
-            .check_level(Feature::InvitationWithdrawal)
-            .map_err(|refusal| AccountError::Unreachable(refusal.to_string()))?;
         self.ask(MetaRequest::WithdrawInvitation(id)).await?;
         info!(name: "account_uninvited", %id, "invitation withdrawn");
         Ok(())
@@ -186,7 +179,6 @@ impl AccountStore {
     }
 
     async fn turn(&self) -> Result<SemaphorePermit<'_>, AccountError> {
-        self.check_level()?;
         let turn = timeout(TURN_MAX, self.invitation_turn.acquire()).await.ok().and_then(Result::ok);
         turn.ok_or_else(|| AccountError::Unreachable("timed out behind other requests about invitations; retry".to_owned()))
     }

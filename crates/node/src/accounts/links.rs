@@ -1,7 +1,7 @@
 //! The links of an invitation or a reset: one for XMPP clients, and one for browsers.
 
 use conclave_cluster::meta::{AccountInvitation, Meta};
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::BareJid;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use qrcodegen::{QrCode, QrCodeEcc};
 
@@ -11,9 +11,9 @@ pub const JOIN_PATH: &str = "/join";
 /// What a URI escapes in a bare JID (RFC 5122 §2.2).
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'@').remove(b'.').remove(b'-').remove(b'_');
 
-/// The setting `web_url`, if it is in force.
+/// The setting `web_url`, unless it is empty.
 pub fn web_url(meta: &Meta) -> Option<&str> {
-    meta.service().get("web_url").map(String::as_str).filter(|url| !url.is_empty() && meta.has(Feature::WebLinks))
+    meta.service().get("web_url").map(String::as_str).filter(|url| !url.is_empty())
 }
 
 /// The token is the fragment, which a browser sends to no server. So it reaches no proxy's log.

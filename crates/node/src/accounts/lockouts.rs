@@ -2,7 +2,7 @@
 
 use conclave_accounts::{Account, AccountRefusal};
 use conclave_cluster::meta::{Actor, ApiToken, Leaver, Lockout, MetaRequest};
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::BareJid;
 use tracing::info;
 
 use super::invitations::{NewInvitation, new_reset, new_token};
@@ -20,8 +20,6 @@ impl AccountStore {
     pub async fn lock_out(&self, jid: &BareJid, reinstates: bool, actor: &Actor) -> Result<Option<NewInvitation>, AccountError> {
         // A lagging replica would give an old count of resets.
         let meta = self.cluster.confirmed_meta().await.ok_or_else(|| AccountError::Unreachable(NO_LEADER.to_owned()))?;
-        // An older leader could not decode the request.
-        meta.check_level(Feature::Lockouts).map_err(|refusal| AccountError::Unreachable(refusal.to_string()))?;
         let found = meta.accounts().get(jid).ok_or_else(|| self.absence(jid))?;
 
         let token = new_token();

@@ -60,10 +60,6 @@ pub struct Verified {
 impl OutsideLogins {
     /// Contacts the sources in the background, so that one that is down does not stop the node.
     pub fn start(sources: Sources, accounts: Arc<AccountStore>, metrics: Arc<Metrics>) -> Arc<OutsideLogins> {
-        if let (true, Err(cause)) = (sources.directory.is_some() || sources.issuer.is_some(), accounts.check_level()) {
-            warn!("logins by LDAP and by tokens are off: {cause}");
-        }
-
         let logins = Arc::new(OutsideLogins {
             first_logins: FirstLogins::start(accounts.clone()),
             names: DirectoryNames::start(accounts.clone()),
@@ -272,11 +268,11 @@ impl OutsideLogins {
     }
 
     pub(crate) fn directory(&self) -> Option<&Directory> {
-        self.sources.directory.as_ref().filter(|_| self.accounts.check_level().is_ok())
+        self.sources.directory.as_ref()
     }
 
     fn issuer(&self) -> Option<&Issuer> {
-        self.sources.issuer.as_ref().filter(|_| self.accounts.check_level().is_ok())
+        self.sources.issuer.as_ref()
     }
 
     /// A source that refuses a login works.

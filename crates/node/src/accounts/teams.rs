@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use conclave_accounts::Source;
 use conclave_cluster::meta::{FullName, Meta, TeamId, TeamRequest};
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::BareJid;
 use tracing::warn;
 
 use super::AccountStore;
@@ -20,19 +20,12 @@ impl AccountStore {
         Ok(meta)
     }
 
-    /// Whether the cluster's feature level has full names.
-    pub fn has_full_names(&self) -> bool {
-        self.meta().has(Feature::FullNames)
-    }
-
     pub fn full_name(&self, account: &BareJid) -> Option<FullName> {
         self.meta().teams().full_name(account).cloned()
     }
 
     /// Sets or removes the full name of the account, if that exists.
     pub async fn rename(&self, account: &BareJid, name: Option<FullName>) -> Result<(), MetaError> {
-        // An older leader could not decode the request.
-        self.meta().check_level(Feature::FullNames).map_err(MetaError::Refused)?;
         self.change_teams(TeamRequest::Rename([(account.clone(), name)].into())).await.map(drop)
     }
 

@@ -53,13 +53,12 @@ impl AuditedAction<'_> {
 
     /// An action that has changed nothing leaves no row. Only an admin's is stored by then.
     pub fn finish(self, mut outcome: AuditOutcome) {
-        let meta = self.inner.meta();
         let is_unchanged = outcome == AuditOutcome::Unchanged;
-        if !meta.has(Feature::AuditTrail) || (is_unchanged && self.row.kind != ActorKind::Admin) {
+        if is_unchanged && self.row.kind != ActorKind::Admin {
             return;
         }
 
-        if is_unchanged && !meta.has(Feature::Effects) {
+        if is_unchanged && !self.inner.meta().has(Feature::Effects) {
             outcome = AuditOutcome::Done { link: None };
         }
         self.inner.audit_queue.send_modify(|queue| queue.finish(AuditRow { outcome, ..self.row }));
@@ -70,7 +69,7 @@ impl Cluster {
     /// Call this before an action. It stores an admin's row first, so that no crash hides the action.
     pub async fn audit(&self, actor: &Actor, text: AuditText<'_>) -> AuditedAction<'_> {
         let action = self.audit_afterwards(actor, text);
-        if action.row.kind == ActorKind::Admin && self.0.meta().has(Feature::AuditTrail) {
+        if action.row.kind == ActorKind::Admin {
             self.0.audit_queue.send_modify(|queue| queue.begin(action.row.clone()));
             self.flush_audit_rows().await;
         }

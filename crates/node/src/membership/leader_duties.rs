@@ -8,7 +8,6 @@ use conclave_cluster::meta::membership::{GroupView, Leaving, MembershipStep};
 use conclave_cluster::meta::{Meta, MetaRequest, Move, Placement};
 use conclave_cluster::wholeness::LAG_MAX;
 use conclave_raft::{Group, GroupRefusal, Leader, NotCommitted, ReplicaStatus};
-use conclave_xmpp::Feature;
 use tokio::time::sleep_until;
 use tracing::{debug, info, warn};
 
@@ -215,7 +214,7 @@ async fn guard_allows(inner: &Inner, view: &GroupView, shard: u16, step: Members
             guard.may_remove(&inner.raft, shard, raft_id(old), &staying.copied().map(raft_id).collect::<Vec<_>>()).await
         }
         MembershipStep::Promote(_) | MembershipStep::PromoteTwo(_) if view.voters.len() == 1 => {
-            !inner.meta().has(Feature::SoleVoters) || guard.have_caught_up(&inner.raft, shard, view.me, step.promoted()).await
+            guard.have_caught_up(&inner.raft, shard, view.me, step.promoted()).await
         }
         _ => true,
     }

@@ -80,7 +80,7 @@ async fn lead(node: &Node, period: Duration) {
         let meta = node.accounts.meta();
         let is_due = Instant::now() >= due || meta.topology().feature_level() != level;
 
-        if let Some(directory) = node.outside.directory().filter(|_| is_due && meta.has(Feature::Leavers)) {
+        if let Some(directory) = node.outside.directory().filter(|_| is_due) {
             let began = Instant::now();
             let has_worked = rounds.make(directory).await;
             due = began + if has_worked { period } else { period.min(RETRY_MAX) };

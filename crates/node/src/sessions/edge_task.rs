@@ -16,7 +16,6 @@ use conclave_cluster::scores::ScoreVerdict;
 use conclave_cluster::wire::delivery::{Subscribe, ToEdge, ToHome};
 use conclave_cluster::{Incarnation, ShardMap};
 use conclave_raft::{Leader, LeaderWatch, RaftNode};
-use conclave_xmpp::Feature;
 use futures_util::StreamExt as _;
 use futures_util::stream::{BoxStream, unfold};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -258,7 +257,6 @@ impl EdgeTask {
 
         let replicas = {
             let meta = self.shared.meta.borrow();
-            self.driver.note_seat_repairs(meta.has(Feature::SeatRepairs));
             let placement = meta.topology().placement(self.shard);
             placement.map(|place| if place.voters.is_empty() { place.target.clone() } else { place.voters.clone() })
         };

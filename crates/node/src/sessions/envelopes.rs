@@ -7,7 +7,6 @@ use conclave_accounts::remote;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::home::JobResult;
-use conclave_xmpp::Feature;
 use futures_util::future::join_all;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
@@ -39,9 +38,6 @@ pub async fn carry(hub: Weak<Hub>, replicas: Arc<Replicas>, mut batches: mpsc::U
 /// Waits until the receivers have logged all envelopes that exist now. A backup copies one shard after the other. Without this
 /// wait, it could copy the receiver before an envelope arrives, and the sender after it has dropped that envelope.
 pub async fn flush(hub: &Hub) -> Result<(), String> {
-    if !hub.service().has(Feature::AccountData) {
-        return Ok(());
-    }
     let flushes = hub
         .shards()
         .map(|shard| async move { timeout(FLUSH_MAX, flush_shard(hub, shard)).await.is_ok_and(|is_flushed| is_flushed) });

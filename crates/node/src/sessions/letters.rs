@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use conclave_cluster::journal::numbers;
 use conclave_muc::Letter;
 use conclave_xmpp::backlog::Outgoing;
-use conclave_xmpp::{BareJid, Element, Feature, Jid, Message, Stanza, ns};
+use conclave_xmpp::{BareJid, Element, Jid, Message, Stanza, ns};
 use futures_util::FutureExt;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::unconstrained;
@@ -59,7 +59,6 @@ async fn carry(hub: &Arc<Hub>, Posted { letter, id, _turn }: Posted) {
     let Letter { room, mut message, undelivered } = letter;
     // The receiver's home checks its blocklist for the sender, whom the room may hide. It then removes the element.
     if let Some(sender) = undelivered.as_ref().and_then(|error| error.head.to.as_ref())
-        && hub.service().has(Feature::AccountData)
         && message.head.to.as_ref().is_some_and(|to| !hub.service().domains.is_remote(to))
     {
         message.payloads.push(Element::new("inviter", ns::INVITER).with("jid", sender.as_str()));

@@ -26,7 +26,7 @@ use conclave_accounts::BindOptions;
 use conclave_cluster::journal::SnapshotHeader;
 use conclave_cluster::journal::adoption::Adopted;
 use conclave_cluster::journal::arrival::MOVING_MAX;
-use conclave_xmpp::{BareJid, Feature, JidError, Timestamp};
+use conclave_xmpp::{BareJid, JidError, Timestamp};
 use futures_util::future::join;
 use tokio::runtime::Handle;
 use tokio::time::{sleep_until, timeout};
@@ -109,18 +109,9 @@ impl OpenSession {
         OpenSession { requests, outflow: Outflow::default(), shutdown: shutdown.clone(), adopted: None }
     }
 
-    /// Whether the cluster has the feature level at which sessions move between nodes.
-    pub fn can_be_kept(&self) -> bool {
-        self.requests.hub().service().has(Feature::SessionMoves)
-    }
-
-    /// Starts mirroring the session to the standby, so that its client can resume it at any node within `seconds`. Does nothing
-    /// if the cluster's feature level is too low.
+    /// Starts mirroring the session to the standby, so that its client can resume it at any node within `seconds`.
     pub async fn start_mirroring(&self, seconds: u32, acks: Arc<AckCounter>) {
         let (hub, handle) = (self.requests.hub(), self.handle());
-        if !self.can_be_kept() {
-            return;
-        }
         let (jid, priority) = (handle.session.jid.clone(), handle.standing().priority);
         let account = hub.shard_of(&jid.to_bare());
         let shards = self.requests.shards().chain([account]).map(|shard| (shard, None)).collect();
@@ -158,11 +149,10 @@ impl OpenSession {
             if !self.is_heard() {
                 return false;
             }
-            if self.requests.hub().service().has(Feature::SnapshotRevocations) {
-                handle.change_header(SnapshotHeader::revoke_snapshots);
-                if !self.requests.publish_revision().await {
-                    return false;
-                }
+
+            handle.change_header(SnapshotHeader::revoke_snapshots);
+            if !self.requests.publish_revision().await {
+                return false;
             }
             if handle.outbound().given() == Some(given) {
                 break;

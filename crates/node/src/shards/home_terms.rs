@@ -7,10 +7,10 @@ use conclave_cluster::home::HomeSettings;
 use conclave_cluster::meta::{Meta, OfferedRelays, ServiceSettings};
 use conclave_muc::ban_lists::BanLists;
 use conclave_muc::{BackendSettings, Budgets, ClockGaps, EntryRules, OwnDomains, Service};
+use conclave_xmpp::BareJid;
 use conclave_xmpp::access::{DomainLists, Sanctions};
 use conclave_xmpp::external_services::IceServer;
 use conclave_xmpp::upload::UploadTerms;
-use conclave_xmpp::{BareJid, Feature};
 use tokio::sync::watch;
 use tracing::{info, warn};
 
@@ -116,35 +116,25 @@ impl HomeTerms {
                  an older version than the others"
             );
         }
-        if !Feature::EventFeed.exists_at(feature_level) && backend_settings_of(&inputs.service) != BackendSettings::default() {
-            warn!("`events`, `guarded_joins` and `guarded_messages` have no effect until you run `conclave cluster upgrade`");
-        }
 
         let sanctions = Sanctions { domains: terms.domain_lists(own, &inputs.components), ..inputs.sanctions.clone() };
-        let more_rooms =
-            if Feature::MoreRoomDomains.exists_at(feature_level) { terms.more_room_domains(own) } else { Vec::new() };
+        let more_rooms = terms.more_room_domains(own);
         let uploads = upload_terms(&terms, inputs);
-        let web_url = if Feature::WebLinks.exists_at(feature_level) { terms.web_url.clone() } else { String::new() };
-        let links_to_own_chat = terms.web_chat.is_empty() && !web_url.is_empty() && own.web_chat_dir.is_some();
-        let ServiceTerms { detach_grace_ms, admins, admins_in_rooms, contacts, web_chat, limits, .. } = terms;
-        let admins = match Feature::WiderAddresses.exists_at(feature_level) {
-            true => admins.iter().flat_map(|admin| admin.spellings()).collect(),
-            false => admins,
-        };
-        let has_site_rules = Feature::SiteOnlyRooms.exists_at(feature_level);
+        let ServiceTerms { detach_grace_ms, admins, admins_in_rooms, contacts, web_url, web_chat, limits, .. } = terms;
+        let links_to_own_chat = web_chat.is_empty() && !web_url.is_empty() && own.web_chat_dir.is_some();
         let service = Service {
             domains: OwnDomains {
                 accounts: own.domain.clone(),
                 rooms: own.service_domain.clone(),
                 more_rooms,
-                has_accounts: terms.accounts == AccountsAt::Here || !Feature::Gateway.exists_at(feature_level),
+                has_accounts: terms.accounts == AccountsAt::Here,
                 has_gateway: own.has_gateway(terms.accounts),
             },
             remote_domain_factor: limits.remote_domain_factor,
             foreigners_create: terms.room_creation == RoomCreation::World,
-            site_domains: if has_site_rules { terms.site_domains } else { Vec::new() },
-            site_only_rooms: has_site_rules && terms.site_only_rooms,
-            admins,
+            site_domains: terms.site_domains,
+            site_only_rooms: terms.site_only_rooms,
+            admins: admins.iter().flat_map(|admin| admin.spellings()).collect(),
             admins_own_rooms: admins_in_rooms == AdminsInRooms::Owners,
             sanctions,
             ban_lists: inputs.ban_lists.clone(),
@@ -194,7 +184,7 @@ impl HomeTerms {
 
 fn upload_terms(ServiceTerms { files_url, limits, .. }: &ServiceTerms, inputs: &Inputs) -> UploadTerms {
     UploadTerms {
-        url: (!files_url.is_empty() && Feature::Files.exists_at(inputs.feature_level)).then(|| files_url.clone()),
+        url: (!files_url.is_empty()).then(|| files_url.clone()),
         key: inputs.upload_key,
         file_bytes_max: limits.file_bytes_max,
         account_bytes_max: limits.account_files_bytes_max,

@@ -15,7 +15,7 @@ use conclave_cluster::erasure::{Cutoffs, Hold, HoldCause, Limit, TrashCalendar, 
 use conclave_cluster::meta::{Meta, ServiceSettings};
 use conclave_config::Settings;
 use conclave_muc::{ClockGaps, ClockTime, Service};
-use conclave_xmpp::{Feature, Timestamp};
+use conclave_xmpp::Timestamp;
 use tokio::sync::{Notify, watch};
 use tracing::warn;
 
@@ -162,7 +162,7 @@ impl Erasure {
     fn setting(&self, meta: &Meta, limit: Limit) -> u64 {
         let stored = limit.value_in(meta.service());
         match limit {
-            Limit::UndoHours => stored.filter(|_| meta.has(Feature::Trash)),
+            Limit::UndoHours => stored,
             _ => stored.or_else(|| limit.value_in(&self.own)),
         }
         .unwrap_or(0)

@@ -7,7 +7,6 @@ use conclave_cluster::meta::{AcmeNames, UnixSeconds};
 use conclave_node::membership::MetaError;
 use conclave_node::{Node, ticks};
 use conclave_raft::Leader;
-use conclave_xmpp::Feature;
 use tokio::time::{Instant, sleep_until};
 use tracing::info;
 
@@ -57,13 +56,13 @@ impl Duties<'_> {
         }
     }
 
-    fn names(&self) -> Option<AcmeNames> {
+    fn names(&self) -> AcmeNames {
         let meta = self.node.cluster.meta().borrow().clone();
-        meta.has(Feature::Acme).then(|| names(&self.node.settings, &meta))
+        names(&self.node.settings, &meta)
     }
 
     async fn check(&mut self) -> Result<(), MetaError> {
-        let Some(names) = self.names() else { return Ok(()) };
+        let names = self.names();
         let mut record = Record::read(&self.node.cluster);
         if record.state.is_attempt_due(&names, ticks::unix_seconds()) {
             self.next_window_request = Instant::now();

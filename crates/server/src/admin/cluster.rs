@@ -155,10 +155,10 @@ pub struct NodeLine {
     pub incarnation: u32,
     /// The address at which the others reach it, `host:port`.
     pub peer: String,
-    /// Its setting `zone`. Null: it has none, or the feature level is below 14.
+    /// Its setting `zone`. Null: it has none.
     #[serde(default)]
     pub zone: Option<String>,
-    /// Its setting `machine`. Null: it has none, or the feature level is below 14.
+    /// Its setting `machine`. Null: it has none.
     #[serde(default)]
     pub machine: Option<String>,
     /// Whether it is down, and its outage has been long enough for a repair.
@@ -258,7 +258,7 @@ pub struct NodeFigures {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(skip)]
     pub gateway: Option<GatewayStatus>,
-    /// `None` if the node has just started, is alone, or the cluster's feature level has no scores.
+    /// `None` if the node has just started, or is alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(skip)]
     pub score: Option<ScoreFigures>,

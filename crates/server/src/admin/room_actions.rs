@@ -13,7 +13,7 @@ use conclave_muc::service_request::{ServiceRequest, invitation_from};
 use conclave_node::sessions::hub::Hub;
 use conclave_node::sessions::session::proxy_requests::ask_as;
 use conclave_xmpp::{
-    BareJid, Condition, Element, Feature, Head, Jid, Message, MessageKind, RawElement, Stanza, StanzaError, ns, stanza_text,
+    BareJid, Condition, Element, Head, Jid, Message, MessageKind, RawElement, Stanza, StanzaError, ns, stanza_text,
 };
 use tokio::time::{Instant, sleep};
 
@@ -179,7 +179,7 @@ pub async fn invite(
         None => vec![invitation],
     };
     // The invitee's home checks its blocklist for the inviter, and removes the element.
-    if hub.service().has(Feature::AccountData) && !hub.service().domains.is_remote(to) {
+    if !hub.service().domains.is_remote(to) {
         payloads.extend(inviter.map(|inviter| Element::new("inviter", ns::INVITER).with("jid", inviter.as_str())));
     }
 

@@ -80,11 +80,6 @@ impl Rooms for Node {
     }
 
     async fn search(&self, search: Search) -> Result<Vec<FoundRoom>, String> {
-        if matches!(search, Search::IdleFor(_)) && !self.cluster.meta().borrow().has(Feature::RoomUseTimes) {
-            return Err("rooms do not record their last use at this feature level; upgrade all nodes to this version, \
-                then run `conclave cluster upgrade`"
-                .to_owned());
-        }
         self.hub.search_rooms(&search).await.map_err(|shards| {
             let shards = ranges(&shards);
             format!("cannot search all rooms: the homes of shards {shards} are not responding; retry")

@@ -12,7 +12,6 @@ use conclave_node::locks::Locked;
 use conclave_node::shards::home_terms::backend_settings_of;
 use conclave_node::telemetry::alarms::Alarm;
 use conclave_node::telemetry::dependencies::{self, Dependency};
-use conclave_xmpp::Feature;
 use tokio::time::Instant;
 
 use super::Backend;
@@ -82,12 +81,11 @@ async fn watch_guards(node: &Node) {
     let own = backend_settings_of(&node.settings.of_the_service());
     let mut meta = node.cluster.meta();
     loop {
-        let level = meta.borrow_and_update().topology().feature_level();
-        let cluster = backend_settings_of(meta.borrow().service());
+        let cluster = backend_settings_of(meta.borrow_and_update().service());
 
         let is_missing = has_guards(&cluster) && node.settings.backend_url.is_none();
         node.metrics.alarms.set(Alarm::BackendMissing, is_missing.then(|| BACKEND_MISSING.to_owned()));
-        node.metrics.alarms.set(Alarm::GuardIgnored, ignored_guard(&own, &cluster, level));
+        node.metrics.alarms.set(Alarm::GuardIgnored, ignored_guard(&own, &cluster));
 
         if meta.changed().await.is_err() {
             return pending().await;
@@ -100,11 +98,7 @@ fn has_guards(settings: &BackendSettings) -> bool {
 }
 
 /// Why rooms are open although the settings guard them. Such rooms work, so nothing else would tell the operator.
-fn ignored_guard(own: &BackendSettings, cluster: &BackendSettings, feature_level: u32) -> Option<String> {
-    if !Feature::Guards.exists_at(feature_level) && (has_guards(own) || has_guards(cluster)) {
-        return Some("no room is guarded at the cluster's feature level; run `conclave cluster upgrade`".to_owned());
-    }
-
+fn ignored_guard(own: &BackendSettings, cluster: &BackendSettings) -> Option<String> {
     let key = if !cluster.guarded_joins.includes(&own.guarded_joins) {
         "guarded_joins"
     } else if !cluster.guarded_messages.includes(&own.guarded_messages) {
@@ -131,17 +125,13 @@ mod tests {
             ..BackendSettings::default()
         };
 
-        for (own, cluster, level) in [("", "", 18), ("", "live", 18), ("live-", "deal live", 18), ("live", "*", 18)] {
-            assert_eq!(ignored_guard(&guarding(own), &guarding(cluster), level), None);
+        for (own, cluster) in [("", ""), ("", "live"), ("live-", "deal live"), ("live", "*")] {
+            assert_eq!(ignored_guard(&guarding(own), &guarding(cluster)), None);
         }
 
-        for (own, cluster, level, advice) in [
-            ("live", "", 18, "settings set guarded_messages"),
-            ("deal live", "live", 18, "settings set guarded_messages"),
-            ("*", "live", 18, "settings set guarded_messages"),
-        ] {
-            let alarm = ignored_guard(&guarding(own), &guarding(cluster), level);
-            assert!(alarm.is_some_and(|text| text.contains(advice)), "{own:?} and {cluster:?} at level {level}");
+        for (own, cluster) in [("live", ""), ("deal live", "live"), ("*", "live")] {
+            let alarm = ignored_guard(&guarding(own), &guarding(cluster));
+            assert!(alarm.is_some_and(|text| text.contains("settings set guarded_messages")), "{own:?} and {cluster:?}");
         }
     }
 

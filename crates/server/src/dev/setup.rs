@@ -75,7 +75,7 @@ fn grant_console(dir: &Path) -> Result<(), DevError> {
     let grant = GrantAdmin { name: ADMIN.to_owned(), password: None, keeps_password: true, local: true };
     match ask_leader(dir, &grant, Instant::now() + COMPLETE_MAX)? {
         Err(Refusal::Refused { reason: Reason::Unavailable, text }) => Err(DevError::Account(text)),
-        // The cluster of an older directory refuses the flag until it is upgraded.
+        // The user may have suspended the account. That must not prevent the start.
         _ => Ok(()),
     }
 }
@@ -103,11 +103,7 @@ pub(super) async fn prepare_urls(place: &NodeLayout, port: u16) -> Result<(), De
         let request = SetSetting { key: key.to_owned(), value, now: false };
         let dir = place.dir.clone();
         let response = blocking(move || ask_leader(&dir, &request, Instant::now() + COMPLETE_MAX)).await?;
-
-        // The cluster of an older directory refuses a setting until it is upgraded, and runs without it.
-        if let Err(Refusal::Refused { reason: Reason::Unavailable, text }) = response {
-            return Err(DevError::Incomplete(text));
-        }
+        response.map_err(|refusal| DevError::Incomplete(refusal.to_string()))?;
     }
     Ok(())
 }

@@ -14,7 +14,6 @@ use conclave_cluster::meta::NodeEntry;
 use conclave_node::membership::Cluster;
 use conclave_node::shards::shard_task::{ReplicaFigures, Replicas};
 use conclave_node::telemetry::metrics::{Metrics, ShardFigures};
-use conclave_xmpp::Feature;
 
 pub use readiness::{Health, StartStage};
 
@@ -36,10 +35,8 @@ pub fn count(metrics: &Metrics, cluster: &Cluster, replicas: &Arc<Replicas>) {
 
     let meta = cluster.meta();
     let help = "Time of the cluster's last backup, in seconds since the Unix epoch; 0 if it never had one";
-    metrics.register_seconds("backup_timestamp", help, move || {
-        let meta = meta.borrow();
-        meta.has(Feature::BackupTimes).then(|| meta.topology().last_backup().unwrap_or_default().0)
-    });
+    metrics
+        .register_seconds("backup_timestamp", help, move || Some(meta.borrow().topology().last_backup().unwrap_or_default().0));
 
     let meta = cluster.meta();
     metrics.register_count("accounts", "Accounts of the cluster", move || Some(meta.borrow().accounts().count() as u64));

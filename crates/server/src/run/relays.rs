@@ -6,7 +6,7 @@ use conclave_cluster::meta::{MetaRequest, NodeRelays};
 use conclave_node::Node;
 use conclave_streams::peers::read_turn_secret;
 use conclave_xmpp::external_services::IceServer;
-use conclave_xmpp::{Feature, keyed_hash};
+use conclave_xmpp::keyed_hash;
 use futures_util::future::join_all;
 use tokio::net::lookup_host;
 use tokio::task::spawn_blocking;
@@ -69,10 +69,7 @@ async fn report(node: &Node, relays: Option<NodeRelays>) {
     let meta = node.cluster.meta().borrow().clone();
     let is_outdated = meta.topology().nodes().get(&number).is_some_and(|entry| entry.relays != relays);
 
-    if is_outdated
-        && meta.has(Feature::SiteRelays)
-        && let Err(error) = node.cluster.ask(MetaRequest::ReportRelays { node: number, relays }).await
-    {
+    if is_outdated && let Err(error) = node.cluster.ask(MetaRequest::ReportRelays { node: number, relays }).await {
         info!(%error, "could not record this node's relays in meta; retrying after the next probe");
     }
 }

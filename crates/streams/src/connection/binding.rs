@@ -82,7 +82,6 @@ impl Connection {
         (self.terms.look_up)(account).is_some_and(|found| found.is_suspended)
     }
 
-    /// Below feature level 21, only the count of resets tells.
     fn is_outdated(&self, account: &BareJid) -> bool {
         let Some(found) = (self.terms.look_up)(account) else { return false };
         self.resets < found.resets || !found.accepts_login(self.login_version)

@@ -13,7 +13,7 @@ use conclave_node::accounts::outside_logins::{LoginError, Proof, Verified};
 use conclave_xmpp::sasl::{Attempt, Claim, Denial, TokenProof};
 use conclave_xmpp::stream::{Accepted, Action, Enrolment, Offer, TokenWish};
 use conclave_xmpp::stream_error::StreamError;
-use conclave_xmpp::{BareJid, Condition, Feature, StanzaError};
+use conclave_xmpp::{BareJid, Condition, StanzaError};
 use tokio::sync::Semaphore;
 use tokio::task::block_in_place;
 use tokio::time::Instant;
@@ -34,8 +34,7 @@ pub(super) struct Checked {
 /// The ways to log in that a new connection gets.
 pub(super) fn offer(Terms { hub, outside, .. }: &Terms) -> Offer {
     let service = hub.service();
-    // All other ways come with the level of FAST.
-    if !service.domains.has_accounts || !service.has(Feature::FastTokens) {
+    if !service.domains.has_accounts {
         return Offer::default();
     }
     Offer {

@@ -82,7 +82,7 @@ impl Gateway {
     /// A remote that opens a second stream may have given up the first, whose end the gateway sees only later.
     pub(super) fn note_stream_opened(self: &Arc<Self>, remote: &BareJid) {
         let is_second = self.gaps.locked().stream_opened(remote);
-        if is_second && self.hub.service().has(Feature::SeatRepairs) {
+        if is_second {
             self.note_gap(remote);
         }
     }
@@ -90,9 +90,9 @@ impl Gateway {
     /// `None` unless the stanza is a line or an occupant's presence, for a seat that can be repaired.
     pub(super) fn line_of(&self, RemoteStanza { from, to, stanza }: &RemoteStanza) -> Option<Line> {
         let moves_cursor = moves_cursor(stanza);
-        let needs = if moves_cursor { Some(Feature::SeatRepairs) } else { lists_occupant(stanza).then_some(Feature::RoomViews) }?;
+        let is_repairable = moves_cursor || (lists_occupant(stanza) && self.hub.service().has(Feature::RoomViews));
 
-        (to.domain() == self.domains.accounts.as_str() && self.hub.service().has(needs)).then(|| Line {
+        (is_repairable && to.domain() == self.domains.accounts.as_str()).then(|| Line {
             domain: BareJid::from_stored(from.domain()),
             shard: self.hub.shard_of(&to.to_bare()),
             moves_cursor,
@@ -162,8 +162,7 @@ impl Gateway {
 
     /// The shards whose sessions can have seats in remote rooms.
     fn shards_with_seats(&self) -> Range<u16> {
-        let has_seats = self.domains.has_accounts && self.hub.service().has(Feature::RemoteRooms);
-        if has_seats { self.hub.shards() } else { Range::default() }
+        if self.domains.has_accounts { self.hub.shards() } else { Range::default() }
     }
 
     async fn send_reports(&self, reports: Vec<Report>) {

@@ -9,7 +9,7 @@ use conclave_accounts::remote::{answers_offline_copy, is_for_occupant};
 use conclave_cluster::gateway::bans::{self, Stopped};
 use conclave_cluster::gateway::limits::{ALL_DOMAINS_FACTOR, Payer};
 use conclave_cluster::gateway::{needs_seat, session_for};
-use conclave_cluster::routing::addresses::check_remote;
+use conclave_cluster::routing::addresses::check_recipient;
 use conclave_node::locks::Locked;
 use conclave_node::telemetry::metrics::Refused;
 use conclave_node::ticks;
@@ -38,7 +38,7 @@ impl Reader {
 impl Receiver for Reader {
     fn stanza(&self, stanza: Stanza, guard: AckGuard, stream: Option<u64>) {
         let Some(mut remote) = RemoteStanza::of(stanza) else { return };
-        if let Err(error) = check_remote(&remote, &|| self.0.hub.service()) {
+        if let Err(error) = check_recipient(&remote.stanza, &|| self.0.hub.service()) {
             return self.refuse(&remote, &error, guard);
         }
 

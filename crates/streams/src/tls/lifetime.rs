@@ -17,7 +17,7 @@ const DAY: Duration = HOUR.saturating_mul(24);
 const LIFETIME_DIVISOR: u32 = 6;
 
 /// Warnings begin at most this long before the expiry, which is enough to renew by hand.
-pub const WARN_BEFORE_MAX: Duration = DAY.saturating_mul(14);
+const WARN_BEFORE_MAX: Duration = DAY.saturating_mul(14);
 
 /// How often the expiry warning is repeated.
 const WARN_EVERY: Duration = DAY;

@@ -4,8 +4,8 @@ use super::Words;
 use crate::content::ContentKind;
 use crate::stanza::ID_BYTES_MAX;
 use crate::{
-    Condition, DataForm, Element, Feature, Field, FieldKind, FormError, FormKind, IqKind, Jid, Limit, Stamp, StanzaError,
-    TooLong, ns, result_set,
+    Condition, DataForm, Element, Field, FieldKind, FormError, FormKind, IqKind, Jid, Limit, Stamp, StanzaError, TooLong, ns,
+    result_set,
 };
 
 /// The default and the maximum number of messages on a page of an archive query. The default suits a chat client's screen; the
@@ -184,10 +184,9 @@ const FILTERS: [(&str, FieldKind, &str); 5] = [
 ];
 
 /// The form that lists all filters of an archive query. XEP-0313 §4.1.5: `ids` is a list that takes any value (XEP-0122).
-pub fn form(feature_level: u32) -> Element {
+pub fn form() -> Element {
     let search = (SEARCH_FIELD, FieldKind::TextSingle, "Only messages with all these words");
-    let filters = FILTERS.into_iter().chain(Feature::Search.exists_at(feature_level).then_some(search));
-    let fields = filters.map(|(var, kind, label)| Field::multi(kind, var, []).label(label));
+    let fields = FILTERS.into_iter().chain([search]).map(|(var, kind, label)| Field::multi(kind, var, []).label(label));
     let form = fields.fold(DataForm::new(FormKind::Form, ns::MAM), DataForm::field);
     let open = Element::new("validate", ns::DATA_VALIDATE)
         .with("datatype", "xs:string")

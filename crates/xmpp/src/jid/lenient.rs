@@ -2,32 +2,20 @@
 //! rooms and nicks may not, because clients with strict stringprep end their streams at such an address.
 
 use super::{BareJid, FullJid, Jid, JidError};
-use crate::Feature;
 use crate::unassigned::{self, prepare_query};
 
 /// RFC 7622 §3.1.
 const PART_BYTES_MAX: usize = 1023;
 
 impl Jid {
-    /// Like [`Jid::parse`], but the localpart and the resource may have newer characters. Use [`Jid::parse_at`] for an address
-    /// that will be stored, or sent to another node.
+    /// Like [`Jid::parse`], but the localpart and the resource may have newer characters.
     pub fn parse_lenient(text: &str) -> Result<Jid, JidError> {
         Jid::parse(text).or_else(|error| with_newer_characters(text).ok_or(error))
-    }
-
-    /// Parses as leniently as all nodes of a cluster at this feature level do.
-    pub fn parse_at(text: &str, level: u32) -> Result<Jid, JidError> {
-        if Feature::WiderAddresses.exists_at(level) { Jid::parse_lenient(text) } else { Jid::parse(text) }
     }
 
     /// Fails if only [`Jid::parse_lenient`] accepts this address.
     pub fn check_strict(&self) -> Result<(), JidError> {
         if unassigned::occurs_in(self.as_str()) { Jid::parse(self.as_str()).map(drop) } else { Ok(()) }
-    }
-
-    /// Fails if a node of a cluster at this feature level may be unable to parse this address.
-    pub fn check_at(&self, level: u32) -> Result<(), JidError> {
-        if Feature::WiderAddresses.exists_at(level) { Ok(()) } else { self.check_strict() }
     }
 }
 
@@ -35,11 +23,6 @@ impl BareJid {
     /// See [`Jid::parse_lenient`].
     pub fn parse_lenient(text: &str) -> Result<BareJid, JidError> {
         BareJid::checked(Jid::parse_lenient(text)?, text)
-    }
-
-    /// See [`Jid::parse_at`].
-    pub fn parse_at(text: &str, level: u32) -> Result<BareJid, JidError> {
-        BareJid::checked(Jid::parse_at(text, level)?, text)
     }
 }
 

@@ -203,7 +203,7 @@ impl AccountPlan {
         // Other servers store empty and repeated groups, which a roster set must not have.
         let mut seen = BTreeSet::from([String::new()]);
         let groups = item.children().filter(|group| group.is("group", ns::ROSTER) && seen.insert(group.text())).cloned();
-        let (jid, state) = (jid_of(&self.decision, item)?, item.attribute("subscription"));
+        let (jid, state) = (jid_of(item)?, item.attribute("subscription"));
         let listed = spellings::as_listed(&self.decision, &self.account, &jid.to_bare());
         if jid.resource().is_none() && self.data().contacts.get(&listed).is_some() {
             self.omissions.insert(format!("all roster items of {listed} but the last"));
@@ -230,7 +230,6 @@ impl AccountPlan {
         let invalid = || bad_request("it must have the type subscribe and a valid sender");
         let Ok(Stanza::Presence(sent)) = Stanza::from_text(text.as_bytes()) else { return Err(invalid()) };
         let from = sent.head.from.as_ref().filter(|_| sent.kind == PresenceKind::Subscribe).ok_or_else(invalid)?.to_bare();
-        from.check_at(self.decision.at.feature_level).map_err(|cause| bad_request(cause.to_string()))?;
 
         let from = spellings::as_listed(&self.decision, &self.account, &from);
         if !self.data().subscription(&from).from {

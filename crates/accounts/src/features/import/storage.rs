@@ -79,10 +79,10 @@ impl AccountPlan {
 
     fn config_of(&mut self, node: &FileNode) -> NodeConfig {
         let name = node.name;
-        let (mut config, refused) = NodeConfig::imported(name, node.form, node.items.len(), self.decision.at.feature_level);
+        let (mut config, refused) = NodeConfig::imported(name, node.form, node.items.len());
         self.omissions.extend(refused.iter().map(|option| format!("the value of {option} in the PEP node {name}")));
 
-        let is_owner = |one: &Element| jid_of(&self.decision, one).is_ok_and(|jid| jid.to_bare().is_same(&self.account));
+        let is_owner = |one: &Element| jid_of(one).is_ok_and(|jid| jid.to_bare().is_same(&self.account));
         for other in node.affiliations.iter().filter(|one| !is_owner(one)) {
             if other.attribute("affiliation") == Some("outcast") {
                 config.access = Access::Whitelist;
@@ -119,7 +119,7 @@ impl AccountPlan {
             return Err(bad_request(format!("the subscription is {state}")));
         }
 
-        let jid = jid_of(&self.decision, subscription)?.to_bare();
+        let jid = jid_of(subscription)?.to_bare();
         self.set_as(&jid, pubsub(Element::new("subscribe", ns::PUBSUB).with("node", node).with("jid", jid.as_str())))
     }
 
@@ -133,7 +133,7 @@ impl AccountPlan {
         let known: BTreeSet<String> = list.children().map(Element::to_string).collect();
         for entry in old.children().filter(|entry| !known.contains(&entry.to_string())) {
             let room = entry.attribute("jid").unwrap_or_default();
-            if !entry.is("conference", ns::BOOKMARKS_OLD) || (!is_outdated && jid_of(&self.decision, entry).is_ok()) {
+            if !entry.is("conference", ns::BOOKMARKS_OLD) || (!is_outdated && jid_of(entry).is_ok()) {
                 list.push(entry.clone());
             } else if !is_outdated {
                 self.losses.insert(format!("the bookmark of {room}: the address is invalid"));

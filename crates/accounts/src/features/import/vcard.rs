@@ -49,7 +49,7 @@ impl AccountPlan {
         let Some(node) = index.get(VCARD4_NODE).filter(|_| !login::is_from_conclave(user)) else { return Vec::new() };
         let Some(vcard) = node.items.last().and_then(|item| item.child("vcard", vcard4::NAMESPACE)) else { return Vec::new() };
 
-        let (config, _) = NodeConfig::imported(VCARD4_NODE, node.form, 1, self.decision.at.feature_level);
+        let (config, _) = NodeConfig::imported(VCARD4_NODE, node.form, 1);
         if config.access != Access::Open || node.has_ban() {
             self.omissions.insert("the vCard, which anybody could read here; the private vCard4 stays in PEP".to_owned());
             return Vec::new();

@@ -11,7 +11,7 @@ use crate::planted::{self, Bug};
 /// What `max` means for `pubsub#max_items`. Every query of a node sorts its items.
 pub(super) const ITEMS_MAX: u32 = 1000;
 
-/// The options of a node. Those after `names_publisher` keep their defaults below feature level 15.
+/// The options of a node. A record from before feature level 15 has the defaults for those after `names_publisher`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct NodeConfig {
     /// Who may read the node.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use conclave_xmpp::{DataForm, Feature, Field, FieldKind, FormKind};
+use conclave_xmpp::{DataForm, Field, FieldKind, FormKind};
 
 use super::NodeConfig;
 use super::config::ITEMS_MAX;
@@ -14,14 +14,11 @@ const METADATA: &str = "http://jabber.org/protocol/pubsub#meta-data";
 const OFFERED_GROUPS_MAX: usize = 100;
 
 impl NodeConfig {
-    /// The form that the owner fills in (XEP-0060 §8.2.2), in a cluster of this feature level.
-    pub(super) fn to_form(&self, node: &str, data: &AccountData, level: u32) -> DataForm {
+    /// The form that the owner fills in (XEP-0060 §8.2.2).
+    pub(super) fn to_form(&self, node: &str, data: &AccountData) -> DataForm {
         let mut form = DataForm::new(FormKind::Form, NODE_CONFIG);
-        form.fields.push(list("pubsub#access_model", &access_models(node, level), self.access).label("Who may read the node"));
+        form.fields.push(list("pubsub#access_model", &access_models(node), self.access).label("Who may read the node"));
         form.fields.extend(self.basic_fields());
-        if !Feature::PepOptions.exists_at(level) {
-            return form;
-        }
 
         let in_roster: BTreeSet<_> = data.contacts.entries().iter().flat_map(|(_, contact)| contact.groups.iter()).collect();
         let offered: BTreeSet<_> = in_roster.into_iter().take(OFFERED_GROUPS_MAX).chain(self.groups.iter()).collect();

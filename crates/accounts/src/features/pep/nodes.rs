@@ -41,7 +41,7 @@ fn configure(
     before: &NodeConfig,
     form: &Element,
 ) -> Result<(), StanzaError> {
-    let config = before.clone().configured(node, form, decision.at.feature_level)?;
+    let config = before.clone().configured(node, form)?;
     store(decision, account, node, &config)?;
 
     if before.persists && !config.persists {
@@ -85,7 +85,7 @@ pub(super) fn get(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {
         _ => return Err(unsupported(operation)),
     };
 
-    let form = config.to_form(node.unwrap_or_default(), &query.data, query.feature_level);
+    let form = config.to_form(node.unwrap_or_default(), &query.data);
     let result = Element::new(operation.name(), ns::PUBSUB_OWNER).with_some("node", node).with_child(form.to_element());
     query.result(&Element::new("pubsub", ns::PUBSUB_OWNER).with_child(result))
 }

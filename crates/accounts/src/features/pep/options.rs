@@ -1,12 +1,9 @@
-//! Reads the options of a node from a configuration form (XEP-0060 §8.2.4), a publication (§7.1.5) or an import. `level` is the
-//! cluster's feature level.
+//! Reads the options of a node from a configuration form (XEP-0060 §8.2.4), a publication (§7.1.5) or an import.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use conclave_xmpp::{
-    Condition, DataForm, Element, Feature, Field, FieldKind, FormError, FormKind, Limit, StanzaError, TooLong, ns,
-};
+use conclave_xmpp::{Condition, DataForm, Element, Field, FieldKind, FormError, FormKind, Limit, StanzaError, TooLong, ns};
 
 use super::config::{ITEMS_MAX, is_private};
 use super::{Access, LastItem, NodeConfig, error};
@@ -33,22 +30,16 @@ pub(super) const LAST_ITEM: [(&str, LastItem); 3] =
 pub(super) const ITEM_REPLY: [(&str, bool); 2] = [("owner", false), ("publisher", true)];
 
 /// The access models that a node can have.
-pub(super) fn access_models(node: &str, level: u32) -> Vec<(&'static str, Access)> {
-    let is_possible = |access| match access {
-        Access::Whitelist => true,
-        _ if is_private(node) => false,
-        Access::Roster => Feature::PepOptions.exists_at(level),
-        Access::Open | Access::Presence => true,
-    };
-    ACCESS.into_iter().filter(|(_, access)| is_possible(*access)).collect()
+pub(super) fn access_models(node: &str) -> Vec<(&'static str, Access)> {
+    ACCESS.into_iter().filter(|(_, access)| *access == Access::Whitelist || !is_private(node)).collect()
 }
 
 impl NodeConfig {
     /// Applies a submitted configuration form. It ignores unknown fields, as XEP-0004 demands.
-    pub(super) fn configured(mut self, node: &str, x: &Element, level: u32) -> Result<NodeConfig, StanzaError> {
+    pub(super) fn configured(mut self, node: &str, x: &Element) -> Result<NodeConfig, StanzaError> {
         let form = DataForm::submitted(x, NODE_CONFIG)?;
         for field in form.fields.iter().filter(|_| form.kind == FormKind::Submit) {
-            self.set(node, field, level)?;
+            self.set(node, field)?;
         }
 
         self.limit_groups()?;
@@ -57,18 +48,13 @@ impl NodeConfig {
 
     /// The configuration of an imported node with this many `items`, and the options whose values were refused. Empty
     /// options are skipped. A refused access model or list of groups closes the node.
-    pub(crate) fn imported(node: &str, x: Option<&Element>, items: usize, level: u32) -> (NodeConfig, Vec<String>) {
+    pub(crate) fn imported(node: &str, x: Option<&Element>, items: usize) -> (NodeConfig, Vec<String>) {
         let mut config = NodeConfig::of(node);
         let mut refused = Vec::new();
         for field in x.into_iter().flat_map(Element::children).filter_map(imported_field) {
-            let outcome = config.set(node, &field, level);
-            // A field that would still change something needs a higher level.
-            let mut wanted = config.clone();
-            let is_further = wanted.set_further(node, &field).is_some();
-
-            let is_taken = outcome.is_ok_and(|is_set| is_set || is_further || is_neutral(&field));
+            let is_taken = config.set(node, &field).is_ok_and(|is_set| is_set || is_neutral(&field));
             let is_cut = field.value().is_ok_and(|value| value.chars().count() > TEXT_CHARS_MAX);
-            if !is_taken || is_cut || wanted != config {
+            if !is_taken || is_cut {
                 refused.push(field.var);
             }
         }
@@ -88,7 +74,6 @@ impl NodeConfig {
         node: &str,
         existing: Option<&NodeConfig>,
         x: Option<&Element>,
-        level: u32,
     ) -> Result<NodeConfig, StanzaError> {
         let unmet = |text: String| error(Condition::Conflict, "precondition-not-met", text);
         let mut config = existing.cloned().unwrap_or_else(|| NodeConfig::of(node));
@@ -97,7 +82,7 @@ impl NodeConfig {
 
         for field in form.iter().flat_map(|form| &form.fields) {
             let before = config.clone();
-            let is_set = config.set(node, field, level).map_err(|cause| unmet(cause.to_string()))?;
+            let is_set = config.set(node, field).map_err(|cause| unmet(cause.to_string()))?;
             if ALWAYS_MET.contains(&name_of(field)) {
                 continue;
             }
@@ -114,9 +99,9 @@ impl NodeConfig {
     }
 
     /// Returns false if it ignores the field.
-    fn set(&mut self, node: &str, field: &Field, level: u32) -> Result<bool, FormError> {
+    fn set(&mut self, node: &str, field: &Field) -> Result<bool, FormError> {
         match name_of(field) {
-            "access_model" => self.access = choice(field, &access_models(node, level))?,
+            "access_model" => self.access = choice(field, &access_models(node))?,
             "send_last_published_item" => self.last_item = choice(field, &LAST_ITEM)?,
             "itemreply" => self.names_publisher = choice(field, &ITEM_REPLY)?,
             "max_items" if is_private(node) || field.value()? == "max" => self.max_items = ITEMS_MAX,
@@ -125,12 +110,12 @@ impl NodeConfig {
                 let count = count.ok_or_else(|| FormError::forbidden(&field.var, "must be max or a number above 0"))?;
                 self.max_items = count.min(ITEMS_MAX.into()) as u32;
             }
-            _ => return Ok(Feature::PepOptions.exists_at(level) && self.set_further(node, field).is_some()),
+            _ => return Ok(self.set_further(node, field).is_some()),
         }
         Ok(true)
     }
 
-    /// Sets an option of feature level 15. Lower levels accept any value for these, so an invalid one is ignored too.
+    /// Sets an option whose invalid values are ignored, like an unknown field.
     fn set_further(&mut self, node: &str, field: &Field) -> Option<()> {
         match name_of(field) {
             "title" => self.title = text(field)?,

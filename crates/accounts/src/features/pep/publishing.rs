@@ -31,7 +31,7 @@ pub(super) fn publish(
 ) -> Result<Element, StanzaError> {
     let node = node_of(publish)?;
     let existing = decision.data(account).nodes.get(node).cloned();
-    let mut config = NodeConfig::for_publishing(node, existing.as_ref(), options, decision.at.feature_level)?;
+    let mut config = NodeConfig::for_publishing(node, existing.as_ref(), options)?;
     let persists = config.persists;
     // A publication must not keep the later items of other clients from being stored.
     config.persists = existing.map_or(persists, |existing| existing.persists);

@@ -1,6 +1,6 @@
 //! Explicit subscriptions (XEP-0060 §6.1, §6.2). Monal uses them for the OMEMO devices of people outside its roster.
 
-use conclave_xmpp::{BareJid, Condition, Element, Feature, Jid, Limit, StanzaError, TooLong, ns};
+use conclave_xmpp::{BareJid, Condition, Element, Jid, Limit, StanzaError, TooLong, ns};
 
 use super::{error, events, no_node, node_of, readable};
 use crate::features::jid_of;
@@ -14,7 +14,7 @@ const JIDS_OF_USER_MAX: usize = 16;
 
 /// Each JID has its own subscription (§6.1.6). At a limit, it replaces that of the user's oldest full JID.
 pub(super) fn subscribe(decision: &mut Decision, request: &AccountIq, subscribe: &Element) -> Result<Element, StanzaError> {
-    let (account, node, jid) = (&request.account, node_of(subscribe)?, jid_of(decision, subscribe)?);
+    let (account, node, jid) = (&request.account, node_of(subscribe)?, jid_of(subscribe)?);
     if jid.to_bare() != request.sender.to_bare() {
         return Err(error(Condition::BadRequest, "invalid-jid", "you may subscribe only your own JID"));
     }
@@ -26,7 +26,7 @@ pub(super) fn subscribe(decision: &mut Decision, request: &AccountIq, subscribe:
     let room = check_room(decision, &data, node);
     if former.is_empty() {
         room?;
-    } else if !former.contains(&jid) && (room.is_err() || jids.len() >= JIDS_OF_USER_MAX || !decision.has(Feature::PepOptions)) {
+    } else if !former.contains(&jid) && (room.is_err() || jids.len() >= JIDS_OF_USER_MAX) {
         let oldest = jids.iter().position(|other| other.resource().is_some());
         jids.remove(oldest.unwrap_or(0));
     }
@@ -63,7 +63,7 @@ pub(crate) fn welcome(decision: &mut Decision, request: &AccountIq) {
 }
 
 pub(super) fn unsubscribe(decision: &mut Decision, request: &AccountIq, unsubscribe: &Element) -> Result<(), StanzaError> {
-    let (node, jid) = (node_of(unsubscribe)?, jid_of(decision, unsubscribe)?);
+    let (node, jid) = (node_of(unsubscribe)?, jid_of(unsubscribe)?);
     let subscriber = jid.to_bare();
     if subscriber != request.sender.to_bare() {
         return Err(StanzaError::new(Condition::Forbidden).text("you may unsubscribe only your own JID"));

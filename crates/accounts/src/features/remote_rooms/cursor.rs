@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{Element, Feature, Jid, Session, Stanza, Timestamp, ns};
+use conclave_xmpp::{Element, Jid, Session, Stanza, Timestamp, ns};
 
 use super::archive::is_result_for_repair;
 use super::{SEATS_MAX, SeatAbroad, SeatStage, is_line};
@@ -71,7 +71,7 @@ pub fn moves_cursor(stanza: &Stanza) -> bool {
 pub(super) fn advance(decision: &mut Decision, session: &Session, from: &Jid, line: &Stanza) {
     let Some(state) = decision.state.get(session).and_then(|bound| bound.state.as_deref()) else { return };
     // A session from an earlier feature level can have more seats.
-    if !decision.has(Feature::SeatRepairs) || state.seats.len() > SEATS_MAX {
+    if state.seats.len() > SEATS_MAX {
         return;
     }
 

@@ -5,8 +5,8 @@
 use std::sync::Arc;
 
 use conclave_xmpp::{
-    BareJid, Condition, Element, Encoded, Feature, Jid, Message, MessageKind, Presence, PresenceKind, Session, Stanza,
-    StanzaName, StanzaWriter, ns,
+    BareJid, Condition, Element, Encoded, Jid, Message, MessageKind, Presence, PresenceKind, Session, Stanza, StanzaName,
+    StanzaWriter, ns,
 };
 
 use super::cursor::is_usable;
@@ -60,8 +60,7 @@ pub(crate) fn note_said(decision: &mut Decision, session: &Session, to: &Jid, me
     let Some(id) = message.head.id.as_deref().filter(|id| is_line && is_usable(id)) else { return };
     forget_expired(decision, session);
 
-    let state = decision.state.get(session).and_then(|bound| bound.state.as_deref());
-    let Some(state) = state.filter(|_| decision.has(Feature::SeatRepairs)) else { return };
+    let Some(state) = decision.state.get(session).and_then(|bound| bound.state.as_deref()) else { return };
     let Some(seat) = state.seat(to).filter(|seat| seat.stage == SeatStage::Joined) else { return };
 
     let line = OwnLine { id: id.into(), stanza: encoded.clone(), sent: decision.at.clock, is_refused: false };

@@ -5,7 +5,7 @@
 
 use std::slice::from_ref;
 
-use conclave_xmpp::{Element, Encoded, Feature, Jid, Session, Stanza, StanzaName, StanzaWriter, ns};
+use conclave_xmpp::{Element, Encoded, Jid, Session, Stanza, StanzaName, StanzaWriter, ns};
 
 use super::{SeatAbroad, SeatChange, SeatStage, new_seat};
 use crate::{Content, Decision, Delivery, SessionState};
@@ -34,8 +34,8 @@ pub(super) fn remove(decision: &mut Decision, session: &Session, seat: &SeatAbro
     decision.change_session(session, |state| *state = after);
 }
 
-/// Sends the leave and the notice. Below feature level 21, the caller logs `state`. It does so in the same entry, so
-/// that the leave precedes the client's next join.
+/// Sends the leave and the notice. The same entry changes the seat, so that the leave precedes the client's next join.
+/// `state` is the caller's copy, which gets that change too.
 pub(super) fn remove_from_room(decision: &mut Decision, session: &Session, state: &mut SessionState, seat: &SeatAbroad) {
     let leave = unavailable(&session.jid).attribute("id", LEAVE_ID).finish();
     decision.post(&session.jid, [seat.occupant.clone()], &Content::Unavailable(leave));
@@ -47,9 +47,7 @@ pub(super) fn remove_from_room(decision: &mut Decision, session: &Session, state
 
     let change = SeatChange::Replace(new_seat(decision, &seat.occupant, SeatStage::Notified));
     change.apply(state);
-    if decision.has(Feature::SeatRepairs) {
-        decision.change_seat(session, change);
-    }
+    decision.change_seat(session, change);
 }
 
 fn notice(occupant: &Jid) -> Encoded {

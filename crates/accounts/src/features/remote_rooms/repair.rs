@@ -185,7 +185,7 @@ pub(super) fn replaces_removal(decision: &mut Decision, session: &Session, seat:
 
     let now = decision.at.clock;
     let changes = if now >= seat.since.saturating_add(STABLE_MS) { 0 } else { seat.changes };
-    if !is_technical || changes >= CHANGES_MAX || !decision.has(Feature::SeatRepairs) {
+    if !is_technical || changes >= CHANGES_MAX {
         if let Some(repairing) = Repairing::of(decision, session, &seat.occupant) {
             repairing.abandon();
         }

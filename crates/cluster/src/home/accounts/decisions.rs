@@ -176,13 +176,8 @@ impl Accounts {
             // The entry has no origin. Otherwise a retry of the query would count as done, and get no result.
             self.decide(home, |decision| decision.note_query(session, &request));
             if planted::is(Bug::ResultStale)
-                && let Ok(QueryOutcome::Reply(result)) = home.shard.sessions.query(
-                    &request,
-                    &*home.shared.directory,
-                    &Payloads::new(&|_| None),
-                    home.shared.time,
-                    home.shared.settings.feature_level,
-                )
+                && let Ok(QueryOutcome::Reply(result)) =
+                    home.shard.sessions.query(&request, &*home.shared.directory, &Payloads::new(&|_| None), home.shared.time)
             {
                 return home.answer_user(Some(result), asking);
             }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use conclave_accounts::{AccountData, AccountStep, SessionChange, SessionRequest};
-use conclave_xmpp::{BareJid, Condition, Feature, Iq, IqKind, Message, MessageKind, Stanza, StanzaError};
+use conclave_xmpp::{BareJid, Condition, Iq, IqKind, Message, MessageKind, Stanza, StanzaError};
 
 use super::Accounts;
 use crate::delivery::answer::Verdict;
@@ -80,9 +80,6 @@ impl Accounts {
 
     /// Refuses the request and returns `true` if its account has been deleted. Such requests arrive until the client's connection
     /// learns of the deletion. Error stanzas are not refused, so that bounces still reach their senders.
-    ///
-    /// Below feature level 6, a new account that reuses the name may be refused by mistake. This happens while the home's copy of
-    /// meta is stale.
     pub fn declines_deleted(&mut self, home: &mut HomeContext, from: Incarnation, request: &Request) -> bool {
         let account = request.session.jid.to_bare();
         let is_over = home.speculative_accounts().has_ended(&account, request.generation);
@@ -205,7 +202,6 @@ impl Accounts {
             self.change_sessions(home, None, SessionChange::Unbound { session });
         }
 
-        // Only a vCard can exist below feature level 10.
         let mut data = home.speculative_accounts().data(account);
         if data.vcard.take().is_some() {
             self.change_sessions(home, None, SessionChange::VCard(account.clone(), None));
@@ -215,9 +211,7 @@ impl Accounts {
             self.decide(home, |decision| decision.push(AccountStep::Erase(account.clone())));
         }
 
-        if home.has(Feature::Generations) {
-            self.change_sessions(home, None, SessionChange::Deleted { account: account.clone(), generation: next });
-        }
+        self.change_sessions(home, None, SessionChange::Deleted { account: account.clone(), generation: next });
     }
 }
 

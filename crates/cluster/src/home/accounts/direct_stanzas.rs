@@ -2,7 +2,7 @@
 
 use conclave_accounts::BoundSession;
 use conclave_accounts::sessions::{BoundSessions, relayed};
-use conclave_xmpp::{Condition, Feature, Jid, Stanza, StanzaError, Timestamp};
+use conclave_xmpp::{Condition, Jid, Stanza, StanzaError, Timestamp};
 
 use super::Accounts;
 use crate::home::ENTRY_BYTES_MAX;
@@ -30,15 +30,14 @@ impl Accounts {
         home.advance_time(now);
 
         let is_chat_state = matches!(stanza, Stanza::Message(message) if message.is_only_chat_state());
-        let stores_messages = home.has(Feature::AccountData);
-        if stores_messages && !is_chat_state && matches!(stanza, Stanza::Message(_)) {
+        if !is_chat_state && matches!(stanza, Stanza::Message(_)) {
             return self.receive_message(home, to, stanza, asking);
         }
 
         let mut receivers = home.speculative_accounts().receivers(&request.session, to, stanza);
         receivers.retain(|receiver| !receiver.is_orphaned());
         if receivers.is_empty() {
-            let error = BoundSessions::unreachable(stanza).filter(|_| !(stores_messages && is_chat_state));
+            let error = BoundSessions::unreachable(stanza).filter(|_| !is_chat_state);
             return home.answer_user(error, asking);
         }
 

@@ -287,8 +287,7 @@ impl Accounts {
                 Ok(QueryReply::of_verdict(Verdict::VCard(home.shard.sessions.data(account).vcard_for(None, &payloads))))
             }
             Query::OfSession(request) | Query::OfNode(request) => {
-                let level = home.shared.settings.feature_level;
-                match home.shard.sessions.query(request, &*home.shared.directory, &payloads, home.shared.time, level) {
+                match home.shard.sessions.query(request, &*home.shared.directory, &payloads, home.shared.time) {
                     Ok(QueryOutcome::Reply(result)) => Ok(QueryReply::of_stanzas(vec![result])),
                     Ok(QueryOutcome::Archive(asked)) => {
                         let wanted = ArchiveWanted::Page(Box::new(request.clone()), asked);

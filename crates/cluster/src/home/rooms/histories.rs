@@ -1,7 +1,6 @@
 //! Deletes old messages from the rooms' recent histories. The retention time is the same as for the archives.
 
 use conclave_muc::Service;
-use conclave_xmpp::Feature;
 
 use super::Rooms;
 use crate::erasure::{Cutoffs, Erasable};
@@ -16,7 +15,7 @@ const SEARCH_EVERY_MS: u64 = 3_600_000;
 impl Rooms {
     /// Proposes to delete expired messages from the next page of rooms. `now` is the home's monotonic time in milliseconds.
     pub fn trim_histories(&mut self, home: &mut HomeContext, service: &Service, now: u64) {
-        let is_due = home.serves() && home.has(Feature::HistoryExpiry) && now >= self.next_trim;
+        let is_due = home.serves() && now >= self.next_trim;
         let cutoffs = if planted::is(Bug::HiddenHistoryTrimmed) { Cutoffs::IMMEDIATE } else { home.shared.cutoffs };
         let erasable = cutoffs.messages(service.archives_since(home.shared.time));
         let Some(before) = erasable.filter(|_| is_due).map(Erasable::before) else { return };

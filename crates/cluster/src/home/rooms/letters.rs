@@ -6,7 +6,7 @@
 //! finds the change already made, and only creates the letter again.
 
 use conclave_muc::{AbsenceTerms, Change, Effect, Letter, What};
-use conclave_xmpp::{BareJid, Element, Feature, Stanza, ns};
+use conclave_xmpp::{BareJid, Element, Stanza, ns};
 
 use super::Rooms;
 use crate::delivery::answer::Verdict;
@@ -62,7 +62,7 @@ pub(super) fn to_mentioned(home: &HomeContext, commit: &Commit) -> Vec<HomeOutpu
     let author = origin.as_ref().filter(|_| !room.is_moderation_of_another(change));
     for Letter { message, .. } in &mut letters {
         let is_local = message.head.to.as_ref().is_some_and(|to| !home.shared.directory.domains.is_remote(to));
-        if let Some(author) = author.filter(|_| is_local && home.has(Feature::AccountData)) {
+        if let Some(author) = author.filter(|_| is_local) {
             message.payloads.push(Element::new("inviter", ns::INVITER).with("jid", author.session.jid.as_str()));
         }
     }

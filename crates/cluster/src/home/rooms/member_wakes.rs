@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use conclave_accounts::features::push::PushRequest;
 use conclave_muc::change::Announcement;
 use conclave_muc::{AbsenceTerms, Change, ClockTime, Room};
-use conclave_xmpp::{BareJid, Feature, Jid};
+use conclave_xmpp::{BareJid, Jid};
 
 use crate::home::context::HomeContext;
 use crate::home::deadlines::Deadlines;
@@ -129,8 +129,8 @@ impl Purpose {
         let directory = &home.shared.directory;
         match self {
             _ if !directory.domains.has_accounts => false,
-            Purpose::Push => directory.domains.has_gateway && home.has(Feature::Push),
-            Purpose::Notice => directory.has_activity_notices && home.has(Feature::ActivityNotices),
+            Purpose::Push => directory.domains.has_gateway,
+            Purpose::Notice => directory.has_activity_notices,
         }
     }
 

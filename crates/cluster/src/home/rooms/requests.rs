@@ -5,8 +5,9 @@ use std::sync::Arc;
 use conclave_accounts::vcard;
 use conclave_muc::consent::Guard;
 use conclave_muc::events::EventKind;
+use conclave_muc::service_request::post::is_post;
 use conclave_muc::{Change, Context, Effect, Origin, Outcome, PrivilegeUse, RequestBody, Room, What};
-use conclave_xmpp::{BareJid, Element, Feature, Session, Stanza, StanzaError};
+use conclave_xmpp::{BareJid, Element, Session, Stanza, StanzaError};
 
 use super::questions::{Settled, bounced_iq};
 use super::trashed_messages::trashed_target;
@@ -93,9 +94,7 @@ impl Rooms {
         let decided = judged.decide(&asked, &at_entry).and_then(|outcome| teams.check(outcome));
         match decided.and_then(|outcome| join_requests::within_quotas(home, outcome, &context.service)) {
             Ok(Outcome::Send(_)) if is_delivered => home.done(asking),
-            Ok(Outcome::Send(_)) if home.replies_with_stanza_id(stanza) => {
-                home.answer_retried_post(room, stanza, &asked, asking, &at_entry)
-            }
+            Ok(Outcome::Send(_)) if is_post(stanza) => home.answer_retried_post(room, stanza, &asked, asking, &at_entry),
 
             // This is a retry, and a newer request of the session is already logged. Executing it now would reorder the two.
             Ok(Outcome::Log(change) | Outcome::Letters { first: Some(change), .. }) if home.is_overtaken(request) => {
@@ -311,7 +310,7 @@ impl Rooms {
         asker: &Session,
         context: &Context,
     ) -> Option<BareJid> {
-        let iq = vcard::request(stanza).filter(|_| home.has(Feature::AccountVCards))?;
+        let iq = vcard::request(stanza)?;
         home.speculative_room(room).account_asked(iq, asker, context)
     }
 
@@ -320,7 +319,7 @@ impl Rooms {
         let request = origin.as_ref().map(RequestId::of_origin);
         let mut change = log::as_logged(change, room, home.shared.settings.feature_level);
         if home.backend_settings().events.has(EventKind::MessageSent) {
-            change.store_for_feed(home.shared.settings.feature_level);
+            change.store_for_feed();
         }
 
         let proposed = home.propose(ShardChange::Room { room: room.clone(), origin, change: change.clone() }, request);

@@ -1,18 +1,14 @@
 //! The reply to a retried post names the stanza id of the original. That id derives from a log index, which a speculative room
 //! only guesses. So the committed room replies.
 
-use conclave_muc::service_request::post::{IN_FLIGHT_TEXT, is_post};
+use conclave_muc::service_request::post::IN_FLIGHT_TEXT;
 use conclave_muc::{Context, Outcome, RoomRequest};
-use conclave_xmpp::{BareJid, Condition, Feature, Stanza, StanzaError};
+use conclave_xmpp::{BareJid, Condition, Stanza, StanzaError};
 
 use crate::home::answers::Asking;
 use crate::home::context::HomeContext;
 
 impl HomeContext<'_> {
-    pub(super) fn replies_with_stanza_id(&self, stanza: &Stanza) -> bool {
-        is_post(stanza) && self.has(Feature::LastingPostIds)
-    }
-
     pub(super) fn answer_retried_post(
         &mut self,
         room: &BareJid,

@@ -2,7 +2,7 @@
 
 use conclave_accounts::sessions::SessionRefusal;
 use conclave_accounts::{SessionChange, SessionRequest};
-use conclave_xmpp::{Feature, Session, Timestamp};
+use conclave_xmpp::{Session, Timestamp};
 
 use super::Sessions;
 use crate::delivery::answer::Verdict;
@@ -33,15 +33,11 @@ impl Sessions {
                 return home.tell(asking, Verdict::Replaced);
             }
             SessionRequest::Bind { attachment, .. } | SessionRequest::Rebind { attachment, .. } => *attachment = at,
-            SessionRequest::Resumable { .. } if !home.has(Feature::SessionMoves) => {
-                return home.tell(asking, Verdict::Unreadable);
-            }
             SessionRequest::Unbind { .. } | SessionRequest::Presence { .. } | SessionRequest::Resumable { .. } => {}
         }
 
         let options = if let SessionRequest::Bind { options, .. } = asked { options } else { None };
         match home.speculative_accounts().decide(&asked, home.shared.settings.sessions_per_account_max) {
-            // The options prove that the cluster has their feature level, even if this home has not heard of it yet.
             Ok(Some(change)) if options.is_some() => {
                 let mut decision = accounts.decision(home, false);
                 decision.change_binding(change, options);

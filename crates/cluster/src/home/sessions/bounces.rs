@@ -2,7 +2,7 @@
 //! bounce, because a returning client finds them in the room's history.
 
 use conclave_muc::{Audience, Effect, What, private_undelivered};
-use conclave_xmpp::{Attachment, Feature, Nick, Session};
+use conclave_xmpp::{Attachment, Nick, Session};
 
 use super::Sessions;
 use crate::delivery::frame::{Direct, Frame};
@@ -23,8 +23,7 @@ impl Sessions {
     pub(super) fn give_back(&mut self, home: &mut HomeContext, attachment: Attachment, ended: u64) {
         // `last_heard` has no entry for a node that shut down cleanly. Such a node delivered all its stanzas, so nothing needs to
         // bounce.
-        // Bounces need edges that acknowledge each one-to-one stanza at once. Older ones do so only every 64 entries.
-        let Some(had) = self.last_heard.remove(&attachment).filter(|_| home.has(Feature::Bounces)) else {
+        let Some(had) = self.last_heard.remove(&attachment) else {
             return;
         };
 

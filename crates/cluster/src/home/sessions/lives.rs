@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use conclave_accounts::SessionChange;
 use conclave_muc::Room;
-use conclave_xmpp::{Attachment, BareJid, Feature};
+use conclave_xmpp::{Attachment, BareJid};
 
 use super::Sessions;
 use crate::home::answers::Asking;
@@ -18,11 +18,9 @@ use crate::shard::entry::ShardChange;
 impl Sessions {
     /// Stores meta's list of live incarnations, and detaches the sessions of incarnations that have ended.
     pub fn living(&mut self, home: &mut HomeContext, living: Lives) {
-        if home.has(Feature::SessionMoves) {
-            // Make the rings keep frames for each dead node, even one without seats in this shard. Its sessions may resume
-            // elsewhere. Each of them then fetches missed stanzas from every shard that it has used.
-            living.ended_since(&home.shared.living).for_each(|ended| home.shared.absent.gone(ended.node));
-        }
+        // Make the rings keep frames for each dead node, even one without seats in this shard. Its sessions may resume
+        // elsewhere. Each of them then fetches missed stanzas from every shard that it has used.
+        living.ended_since(&home.shared.living).for_each(|ended| home.shared.absent.gone(ended.node));
 
         home.shared.living = living;
         self.end_the_dead(home);

@@ -3,7 +3,7 @@
 //! to declare that node dead.
 
 use conclave_muc::{Change, OwnDomains};
-use conclave_xmpp::{Feature, Session};
+use conclave_xmpp::Session;
 
 use super::Sessions;
 use crate::delivery::answer::Verdict;
@@ -22,8 +22,7 @@ use crate::shard::{Shard, resumption};
 impl Sessions {
     /// Whether the requesting session has moved away from the node that sent the request.
     pub fn has_moved_away(&self, home: &HomeContext, Asking { request, at }: Asking<'_>) -> bool {
-        let may_move = home.has(Feature::SessionMoves) && !planted::is(Bug::FormerNodeHeard);
-        if !may_move || matches!(request.kind, RequestKind::Resume(_)) {
+        if matches!(request.kind, RequestKind::Resume(_)) || planted::is(Bug::FormerNodeHeard) {
             return false;
         }
 
@@ -39,7 +38,7 @@ impl Sessions {
         let Asking { request, at } = asking;
         let session = &request.session;
         let next = Holder { node: at.node(), moves: resume.moves };
-        let (holder, may_move) = if resume.of_account {
+        let (holder, is_moving) = if resume.of_account {
             let bound = home.speculative_accounts().get(session);
             let holder = bound.and_then(|bound| Some(Holder { node: bound.attachment.node(), moves: bound.resumption?.moves }));
             // `SnapshotHeader::revision` says what makes a snapshot stale.
@@ -51,7 +50,6 @@ impl Sessions {
             (holder, holder.is_none_or(|holder| holder.moves < next.moves))
         };
 
-        let is_moving = may_move && home.has(Feature::SessionMoves);
         if is_moving {
             self.propose_move(home, asking, next);
         } else if holder != Some(next) {

@@ -4,10 +4,10 @@
 use std::fmt;
 
 use conclave_accounts::{Account, AccountRefusal, AccountRequest, FullName};
-use conclave_xmpp::{BareJid, Credentials, Feature};
+use conclave_xmpp::{BareJid, Credentials};
 
 use crate::meta::decide::Decided;
-use crate::meta::{Issuer, Meta, MetaChange, MetaDone, MetaRefusal, TeamId, UnixSeconds};
+use crate::meta::{Issuer, Meta, MetaChange, MetaDone, TeamId, UnixSeconds};
 use crate::planted::{self, Bug};
 
 /// The lifetime of an invitation: a week, so that a forgotten link does not stay open.
@@ -126,7 +126,7 @@ impl Meta {
     /// Whether the settings `admins` and `who_invites` let this account create invitations.
     pub fn may_invite(&self, account: &BareJid) -> bool {
         let users_invite = self.service.get("who_invites").is_some_and(|who| who == "users");
-        self.has(Feature::OutsideLogins) && (users_invite || self.is_admin(account))
+        users_invite || self.is_admin(account)
     }
 
     /// Returns the invitation if it can create or reset `account` now.
@@ -163,25 +163,13 @@ impl Meta {
         })
     }
 
-    /// Fails unless the cluster's feature level has all fields of the invitation.
-    pub fn check_level_of_invitation(&self, invitation: &AccountInvitation) -> Result<(), MetaRefusal> {
-        if invitation.full_name.is_some() {
-            return self.check_level(Feature::FullNames);
-        }
-
-        let is_plain = invitation.kind == InvitationKind::Account && invitation.issuer.is_none() && invitation.teams.is_empty();
-        if is_plain { self.check_level(Feature::OutsideLogins) } else { self.check_level(Feature::WebLinks) }
-    }
-
     pub(in crate::meta) fn withdraw_invitation(&self, id: InvitationId) -> Decided {
-        self.check_level(Feature::InvitationWithdrawal)?;
         let digest =
             self.access.invitations.keys().find(|digest| InvitationId::of(digest) == id).ok_or(AccountRefusal::BadInvitation)?;
         Ok((vec![MetaChange::Invitation(*digest, None)], MetaDone::Done))
     }
 
     pub(in crate::meta) fn add_invitation(&self, digest: &InvitationDigest, new: &AccountInvitation) -> Decided {
-        self.check_level_of_invitation(new)?;
         // The token is random, so this is the retry of a request whose answer was lost.
         if self.access.invitations.contains_key(digest) {
             return Ok((Vec::new(), MetaDone::Done));
@@ -212,7 +200,7 @@ impl Meta {
         }
 
         let (mut changes, done) = self.decide_account(&AccountRequest::Add(jid.clone(), credentials.clone()))?;
-        let full_name = invitation.full_name.as_ref().or(full_name.as_ref()).filter(|_| self.has(Feature::FullNames));
+        let full_name = invitation.full_name.as_ref().or(full_name.as_ref());
         changes.extend(self.name_change(&self.teams, jid, full_name).map(MetaChange::Team));
         changes.extend(self.teams.add_new_account(jid, &invitation.teams));
         // An invitation for this name has already ended with the creation of the account.

@@ -4,8 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sha2::{Digest, Sha256};
 
-use conclave_xmpp::Feature;
-
 use crate::meta::decide::Decided;
 use crate::meta::{Issuer, Meta, MetaChange, MetaDone, MetaRefusal, UnixSeconds};
 
@@ -93,17 +91,6 @@ impl ApiRight {
     pub fn name(self) -> &'static str {
         ApiRight::ALL.iter().find(|(_, right)| *right == self).map_or("", |(name, _)| name)
     }
-
-    /// The feature that a cluster needs for a token with this permission.
-    pub fn feature(self) -> Feature {
-        match self {
-            ApiRight::Rooms | ApiRight::Messages | ApiRight::Accounts | ApiRight::Cluster => Feature::ApiTokens,
-            ApiRight::Archive | ApiRight::Moderate | ApiRight::Events => Feature::ApplicationRights,
-            ApiRight::Groups | ApiRight::Operate | ApiRight::Settings | ApiRight::Announce => Feature::ConsoleRights,
-            ApiRight::Names | ApiRight::Audit => Feature::PeopleRights,
-            ApiRight::Bans | ApiRight::Reports | ApiRight::Files => Feature::SpamRights,
-        }
-    }
 }
 
 impl ApiToken {
@@ -163,15 +150,7 @@ impl Meta {
         &self.access.api_tokens
     }
 
-    /// Fails unless the cluster's feature level has all permissions of the token.
-    pub fn check_level_of_rights(&self, token: &ApiToken) -> Result<(), MetaRefusal> {
-        token.may.iter().try_for_each(|right| self.check_level(right.feature()))
-    }
-
     pub(in crate::meta) fn add_api_token(&self, name: &str, token: &ApiToken) -> Decided {
-        self.check_level(Feature::ApiTokens)?;
-        self.check_level_of_rights(token)?;
-
         match self.access.api_tokens.get(name) {
             // An identical token exists, so this is the retry of a request whose answer was lost.
             Some(known) if known == token => return Ok((Vec::new(), MetaDone::Done)),

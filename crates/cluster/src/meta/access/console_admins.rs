@@ -2,7 +2,7 @@
 //! these permissions, so only the admin socket and the admin can.
 
 use conclave_accounts::{Account, AccountChange, AccountRefusal, AccountRequest, Source};
-use conclave_xmpp::{BareJid, Credentials, Feature};
+use conclave_xmpp::{BareJid, Credentials};
 
 use crate::meta::decide::Decided;
 use crate::meta::{CheckedLogin, LoginDigest, Meta, MetaChange, MetaDone, MetaRefusal, MetaRequest};
@@ -39,7 +39,6 @@ impl From<ConsoleRequest> for MetaRequest {
 
 impl Meta {
     pub(in crate::meta) fn decide_console(&self, request: &ConsoleRequest) -> Decided {
-        self.check_level(Feature::ConsoleAdmins)?;
         let changes = match request {
             ConsoleRequest::Grant { account, credentials, replaces } => self.grant_admin(account, credentials, *replaces)?,
             ConsoleRequest::Revoke(account) => self.revoke_admin(account)?,

@@ -1,7 +1,7 @@
 //! A lockout takes an account from all its devices. It is one entry, so a thief has no time between the steps.
 
 use conclave_accounts::{Account, AccountChange, AccountRefusal, Source};
-use conclave_xmpp::{BareJid, Credentials, Feature};
+use conclave_xmpp::{BareJid, Credentials};
 
 use crate::meta::decide::Decided;
 use crate::meta::{AccountInvitation, InvitationDigest, Issuer, Meta, MetaChange, MetaDone};
@@ -42,7 +42,6 @@ pub struct Leaver {
 
 impl Meta {
     pub(in crate::meta) fn lock_out(&self, lockout: &Lockout) -> Decided {
-        self.check_level(Feature::Lockouts)?;
         let jid = &lockout.account;
         let found = self.accounts().get(jid).filter(|found| found.generation == lockout.generation);
         let found = found.ok_or_else(|| self.accounts().absence(jid))?;
@@ -71,7 +70,6 @@ impl Meta {
 
     /// Changes nothing if the account has changed since the search. That also covers a repeated request.
     pub(in crate::meta) fn log_out_leaver(&self, leaver: &Leaver) -> Decided {
-        self.check_level(Feature::Leavers)?;
         let is_as_searched = |found: &&Account| {
             found.generation == leaver.generation && found.login_version == leaver.login_version && found.source == leaver.source
         };

@@ -11,11 +11,8 @@ impl Meta {
     /// Fails unless the cluster's feature level has this kind of request.
     pub fn check_level_of_account(&self, request: &AccountRequest) -> Result<(), MetaRefusal> {
         match request {
-            AccountRequest::Add(..) | AccountRequest::SetPassword(..) | AccountRequest::Delete(_) => Ok(()),
-            AccountRequest::Admit(..) | AccountRequest::SetSource(..) => self.check_level(Feature::OutsideLogins),
-            AccountRequest::SetSuspended(..) => self.check_level(Feature::Suspensions),
             AccountRequest::ResetPassword(..) => self.check_level(Feature::ClosedDefaults),
-            AccountRequest::Import(..) => self.check_level(Feature::Imports),
+            _ => Ok(()),
         }
     }
 
@@ -67,7 +64,7 @@ impl Meta {
             Err(AccountRefusal::InTrash(jid.clone()))
         } else if self.is_being_deleted(jid) {
             Err(AccountRefusal::BeingDeleted(jid.clone()))
-        } else if (jid.has_guest_name() || jid.local().is_some_and(is_dot_segment)) && self.has(Feature::OutsideLogins) {
+        } else if jid.has_guest_name() || jid.local().is_some_and(is_dot_segment) {
             Err(AccountRefusal::Reserved(jid.clone()))
         } else {
             Ok(())
@@ -81,9 +78,7 @@ impl Meta {
 
     /// Whether the setting `admins` lists this JID.
     pub fn is_admin(&self, jid: &BareJid) -> bool {
-        let names_it = |admin: &str| {
-            admin == jid.as_str() || (self.has(Feature::WiderAddresses) && BareJid::from_stored(admin).is_same(jid))
-        };
+        let names_it = |admin: &str| BareJid::from_stored(admin).is_same(jid);
         self.service.get(ADMINS).is_some_and(|admins| admins.split_whitespace().any(names_it))
     }
 }

@@ -1,7 +1,7 @@
 //! Deleted accounts that still have affiliations or nicks in rooms. An account's name can be reused only after every shard has
 //! removed the account from its rooms.
 
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::BareJid;
 use rpds::RedBlackTreeMapSync;
 
 use crate::meta::{Meta, MetaChange};
@@ -86,16 +86,16 @@ impl Meta {
     /// The same counter numbers each deletion. After deletion N, shards refuse generations below N for the deleted name. A new
     /// account gets at least N, so shards accept it.
     pub(in crate::meta) fn next_generation(&self) -> u64 {
-        if self.has(Feature::Generations) { self.account_tables.deletions } else { 0 }
+        self.account_tables.deletions
     }
 
     /// The further changes to meta that deleting `account` requires.
     pub(super) fn deletion(&self, account: &BareJid, keeps_files: bool) -> Vec<MetaChange> {
         // Notify only the shards that are placed on nodes. The others have no rooms yet.
         let shards: Vec<u16> = self.topology.placements().keys().copied().collect();
-        let knows = self.has(Feature::AccountCleanup) && !shards.is_empty();
+        let has_shards = !shards.is_empty();
         let deletion = Deletion { number: self.account_tables.deletions + 1, shards, keeps_files };
-        let deleted = knows.then(|| MetaChange::Deletion(account.clone(), deletion));
+        let deleted = has_shards.then(|| MetaChange::Deletion(account.clone(), deletion));
         self.without_rights(account).into_iter().chain(deleted).collect()
     }
 

@@ -1,7 +1,7 @@
 //! Creates the accounts of many first logins with one log entry.
 
 use conclave_accounts::{AccountRequest, Source};
-use conclave_xmpp::{BareJid, Credentials, Feature};
+use conclave_xmpp::{BareJid, Credentials};
 
 use crate::meta::decide::Decided;
 use crate::meta::{Meta, MetaDone, UnixSeconds};
@@ -28,7 +28,6 @@ impl FirstLogin {
 
 impl Meta {
     pub(in crate::meta) fn admit_all(&self, logins: &[FirstLogin], now: UnixSeconds) -> Decided {
-        self.check_level(Feature::BatchedLogins)?;
         let mut changes = self.expire_used_names(now);
 
         // Each login sees those before it, because two people may claim one name.

@@ -1,17 +1,12 @@
 //! Outdates the logins of an account whenever its keys change, so that no request can forget to.
 
 use conclave_accounts::{Account, AccountChange};
-use conclave_xmpp::Feature;
 
 use crate::meta::{Meta, MetaChange, MetaRequest};
 
 impl Meta {
     /// Sets the versions of each account that `request` puts, and the keys that it keeps from a lockout.
     pub(in crate::meta) fn set_login_versions(&self, request: &MetaRequest, changes: &mut [MetaChange]) {
-        if !self.has(Feature::LoginVersions) {
-            return;
-        }
-
         for change in changes {
             if let MetaChange::Account(AccountChange::Put(jid, after)) = change
                 && let Some(before) = self.accounts().get(jid)

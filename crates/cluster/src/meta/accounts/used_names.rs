@@ -100,7 +100,6 @@ impl Meta {
     }
 
     pub(in crate::meta) fn delete_account(&self, account: &BareJid, now: UnixSeconds) -> Decided {
-        self.check_level(Feature::TokenDeletionTimes)?;
         let (mut changes, done) = self.decide_account(&AccountRequest::Delete(account.clone()))?;
         changes.extend(self.note_used_name(account, Timestamp(now.0.saturating_mul(1000))));
         Ok((changes, done))

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use conclave_xmpp::Feature;
-
 use super::{Acme, AcmeTarget};
 use crate::meta::{Meta, MetaChange, UnixSeconds};
 
@@ -24,17 +22,14 @@ pub struct AcmeNames {
 }
 
 impl Meta {
-    /// The setting `acme_names`. A cluster that cannot store it yet keeps the names of its certificate.
+    /// The setting `acme_names`.
     pub fn extra_acme_names(&self) -> Vec<String> {
-        if !self.has(Feature::AcmeNames) {
-            return self.acme.certificate.iter().flat_map(|certificate| certificate.target.names.clone()).collect();
-        }
         self.service().get(SETTING).iter().flat_map(|names| names.split_whitespace()).map(str::to_owned).collect()
     }
 
     /// Adds the former host of `files_url` to `acme_names`, because the links in old messages name it.
     pub(in crate::meta) fn keep_files_host(&self, key: &str, value: &str) -> Option<MetaChange> {
-        if key != "files_url" || !self.has(Feature::AcmeNames) {
+        if key != "files_url" {
             return None;
         }
 

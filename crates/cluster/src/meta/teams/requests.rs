@@ -75,7 +75,6 @@ pub enum TeamRefusal {
 
 impl Meta {
     pub(in crate::meta) fn decide_team(&self, request: &TeamRequest) -> Decided {
-        self.check_level(Feature::Teams)?;
         if let TeamRequest::Trash { .. } | TeamRequest::Restore(_) | TeamRequest::Erase { .. } = request {
             self.check_level(Feature::AccountTrash)?;
         }
@@ -94,10 +93,7 @@ impl Meta {
             TeamRequest::Trash { id, now } => teams.put_into_trash(*id, *now),
             TeamRequest::Restore(id) => teams.take_from_trash(*id)?,
             TeamRequest::Erase { id, since } => teams.erase_from_trash(*id, *since),
-            TeamRequest::Rename(renames) => {
-                self.check_level(Feature::FullNames)?;
-                self.rename(renames)
-            }
+            TeamRequest::Rename(renames) => self.rename(renames),
             TeamRequest::RaiseRevision { logged } => teams.raise_revision(*logged),
             TeamRequest::DetachRoom { room, created } => teams.detach_room(room, *created, self.has(Feature::AccountTrash)),
             TeamRequest::SettleRoom { room, created, is_back } => teams.settle_lost(room, *created, *is_back),

@@ -31,7 +31,7 @@ fn of_account(account: Account) {
         is_suspended: _,    // `Sanction::Suspension`
         login_version: _,   // `Sanction::NewPassword`
         reset_version: _,   // `Sanction::Reset`
-        resets: _,          // the same below feature level 21
+        resets: _,          // the same, for logins from before login versions
         locked_out_keys: _, // links refuse them
         has_left_source: _, // it comes with `Sanction::Reset`
         credentials: _,     // each login compares them

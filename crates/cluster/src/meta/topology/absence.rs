@@ -3,8 +3,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use conclave_xmpp::Feature;
-
 use crate::incarnation::Incarnation;
 use crate::meta::{MetaChange, MetaRequest, NodeEntry, Topology};
 
@@ -26,7 +24,7 @@ impl Topology {
     /// How long a node must be down before its replicas are replaced; `None` if they never are.
     pub fn repair_after(&self) -> Option<Duration> {
         let seconds = self.repair_after_seconds?;
-        (seconds > 0 && self.has(Feature::Repair)).then(|| Duration::from_secs(seconds))
+        (seconds > 0).then(|| Duration::from_secs(seconds))
     }
 
     pub(super) fn absence(&self, node: u32) -> Option<Absence> {
@@ -48,7 +46,7 @@ impl Topology {
         let absence = is_absent.then_some(Absence::Absent);
 
         let is_current = entry.incarnation == incarnation.number && entry.runs() != is_absent;
-        if !self.has(Feature::Repair) || !is_current || entry.absence == absence {
+        if !is_current || entry.absence == absence {
             return Vec::new();
         }
         vec![MetaChange::Node(incarnation.node, NodeEntry { absence, ..entry.clone() })]

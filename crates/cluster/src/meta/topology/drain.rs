@@ -3,8 +3,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use conclave_xmpp::Feature;
-
 use crate::meta::{MetaChange, MetaRefusal, NodeEntry, NodeState, Topology};
 
 /// A node that wants to stop asks the meta leader for permission every second. The leader forgets a request that is not repeated
@@ -38,7 +36,6 @@ impl Topology {
 
     /// Like `drain_when_safe`, without the exception for a cluster that shuts down.
     pub(in crate::meta) fn drain_if_others_serve(&self, node: u32) -> Result<Vec<MetaChange>, MetaRefusal> {
-        self.check_level(Feature::CheckedChanges)?;
         let entry = self.nodes.get(&node).ok_or(MetaRefusal::NoSuchNode(node))?;
         if entry.draining {
             return Ok(Vec::new());

@@ -49,11 +49,6 @@ impl Topology {
         if all > self.feature_level() { all } else { any.max(self.feature_level()) }
     }
 
-    /// Whether all registered nodes support feature level `level`. The cluster's own level may still be lower.
-    pub fn all_speak(&self, level: u32) -> bool {
-        self.came().all(|(_, entry)| entry.speaks() >= level)
-    }
-
     /// The nodes whose last known program cannot read the log at [`FEATURE_LEVEL_MIN`]. They have missed the migration.
     pub fn outdated_nodes(&self) -> impl Iterator<Item = u32> {
         self.came().filter(|(_, entry)| entry.speaks() < FEATURE_LEVEL_MIN).map(|(node, _)| *node)

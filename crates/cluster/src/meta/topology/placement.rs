@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use conclave_xmpp::Feature;
 use sha2::{Digest, Sha256};
 
 use super::targets::{EveningSearch, Targets};
@@ -25,7 +24,7 @@ impl Topology {
 
     /// Whether `shard_replicas` asks for five.
     pub fn wants_five_replicas(&self) -> bool {
-        self.has(Feature::ReplicaCount) && self.replicas_setting == Some(REPLICAS_MAX)
+        self.replicas_setting == Some(REPLICAS_MAX)
     }
 
     /// Why a shard cannot have five replicas; `None` if it can.
@@ -53,7 +52,7 @@ impl Topology {
 
     /// Whether the group has one voter, which stays, and which takes no single second voter.
     pub fn keeps_sole_voter(&self, voters: &[u32], target: &[u32]) -> bool {
-        self.has(Feature::SoleVoters) && matches!(voters, [sole] if target.contains(sole))
+        matches!(voters, [sole] if target.contains(sole))
     }
 
     /// The nodes from which a shard's messages and files can be read and repaired: its voters, and the learners of a sole voter.
@@ -90,7 +89,7 @@ impl Topology {
             let target = targets.listed(shard);
 
             // The first node is the sole voter of meta, and all groups must fail together.
-            let has_sole_voter = self.has(Feature::SoleVoters) && target.len() < REPLICAS;
+            let has_sole_voter = target.len() < REPLICAS;
             let maker = Some(target[if has_sole_voter { 0 } else { usize::from(shard) % target.len() }]);
             MetaChange::Place(shard, Placement { target, voters: Vec::new(), maker })
         };
@@ -144,8 +143,9 @@ impl Topology {
 
         // Three present voters survive as much as five with an absent one, or more.
         let zones = self.zones();
-        let five = zones.choose(&usable, REPLICAS_MAX).filter(|_| self.has(Feature::FiveMetaVoters));
-        five.or_else(|| zones.choose(&usable, REPLICAS))
+        zones
+            .choose(&usable, REPLICAS_MAX)
+            .or_else(|| zones.choose(&usable, REPLICAS))
             .or_else(|| zones.choose(&all, self.head.meta_voters.len().max(REPLICAS)))
             .or_else(|| zones.choose(&all, REPLICAS))
             .unwrap_or_else(|| BTreeSet::from_iter(all))

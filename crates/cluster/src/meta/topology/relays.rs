@@ -2,7 +2,6 @@
 //!
 //! A phone reads the list once for a session. That session can move to any node, and outlive the machine of its first relay.
 
-use conclave_xmpp::Feature;
 use conclave_xmpp::external_services::IceServer;
 
 use crate::meta::{MetaChange, MetaRefusal, NodeEntry, Topology};
@@ -61,7 +60,6 @@ impl Topology {
     }
 
     pub(in crate::meta) fn report_relays(&self, node: u32, relays: &Option<NodeRelays>) -> Result<Vec<MetaChange>, MetaRefusal> {
-        self.check_level(Feature::SiteRelays)?;
         let entry = self.nodes.get(&node).ok_or(MetaRefusal::NoSuchNode(node))?;
         if entry.relays == *relays {
             return Ok(Vec::new());

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use conclave_xmpp::Feature;
-
 use super::{NodeEntry, Placement, Topology};
 use crate::incarnation::Incarnation;
 use crate::meta::{EndReason, MetaChange, MetaRefusal, UnixSeconds};
@@ -61,9 +59,8 @@ impl Topology {
         changes.extend(after.end_removals());
     }
 
-    /// Records nothing below the feature level at which all nodes can decode the change.
     pub(in crate::meta) fn backed_up(&self, time: UnixSeconds) -> Vec<MetaChange> {
-        let is_news = self.has(Feature::BackupTimes) && time != self.head.last_backup;
+        let is_news = time != self.head.last_backup;
         Vec::from_iter(is_news.then_some(MetaChange::BackedUp(time)))
     }
 }

@@ -1,7 +1,5 @@
 //! Detects that a new node has replaced an old one at the same address, as happens when a node loses its disk.
 
-use conclave_xmpp::Feature;
-
 use crate::meta::{NodeEntry, NodeState, Topology};
 
 impl Topology {
@@ -14,11 +12,9 @@ impl Topology {
         replaced.filter(|node| !self.is_leaving(*node)).min()
     }
 
-    /// Finds a node that is down and had the address `peer`; the newest one if there are several. Always `None` below feature
-    /// level of [`Feature::Succession`].
+    /// Finds a node that is down and had the address `peer`; the newest one if there are several.
     pub(super) fn down_at(&self, peer: &str) -> Option<u32> {
-        let mut nodes = self.nodes.keys().rev().filter(|_| self.has(Feature::Succession));
-        nodes.find(|node| self.is_down_at(**node, peer)).copied()
+        self.nodes.keys().copied().rfind(|node| self.is_down_at(*node, peer))
     }
 
     fn is_down_at(&self, node: u32, peer: &str) -> bool {

@@ -2,8 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use conclave_xmpp::Feature;
-
 use crate::meta::{MetaChange, MetaRefusal, NodeEntry, Topology};
 
 /// With fewer zones, one of them has at least half of the voters of every group.
@@ -75,17 +73,11 @@ impl Topology {
         Zones { of: of.collect(), is_partial }
     }
 
-    /// What meta records of a node's `location` at the cluster's feature level.
-    pub(in crate::meta) fn recorded_location(&self, location: &Location) -> Location {
-        if self.has(Feature::Zones) { location.clone() } else { Location::default() }
-    }
-
     pub(in crate::meta) fn locate(&self, node: u32, location: &Location) -> Result<Vec<MetaChange>, MetaRefusal> {
         let entry = self.nodes.get(&node).ok_or(MetaRefusal::NoSuchNode(node))?;
-        let location = self.recorded_location(location);
-        if entry.location == location {
+        if entry.location == *location {
             return Ok(Vec::new());
         }
-        Ok(vec![MetaChange::Node(node, NodeEntry { location, ..entry.clone() })])
+        Ok(vec![MetaChange::Node(node, NodeEntry { location: location.clone(), ..entry.clone() })])
     }
 }

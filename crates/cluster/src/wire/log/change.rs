@@ -21,43 +21,38 @@ use crate::wire::{archive, room};
 pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change {
     use proto::entry::Change as To;
     match change {
-        Change::Join(join) => To::Join(encode_join(join, level)),
-        // No check of `level` is needed: homes propose `Admit` and `Token` only from feature level 4 on.
+        Change::Join(join) => To::Join(encode_join(join)),
         Change::Admit(admission) => To::Admission(proto::Admission {
             token: admission.token.to_string(),
             membership: Some(encode_item(&admission.membership, level)),
-            join: Some(encode_join(&admission.join, level)),
+            join: Some(encode_join(&admission.join)),
         }),
         Change::Token(change) => To::Token(encode_token_change(change)),
         Change::Leave(leave) => To::Leave(proto::Leave {
             session: Some(session(&leave.session)),
             presence: leave.presence.as_str().to_owned(),
             failed: leave.failed,
-            lang: leave.lang.as_ref().map(ToString::to_string).filter(|_| Feature::StanzaDetails.exists_at(level)),
+            lang: leave.lang.as_ref().map(ToString::to_string),
         }),
-        Change::Presence(presence) => To::Presence(seat(presence, level)),
+        Change::Presence(presence) => To::Presence(seat(presence)),
         Change::Rename(rename) => To::Rename(proto::Rename {
-            seat: Some(seat(&rename.seat, level)),
+            seat: Some(seat(&rename.seat)),
             from: rename.from.to_string(),
             to: rename.to.to_string(),
-            renamed: rename.renamed && Feature::StanzaDetails.exists_at(level),
+            renamed: rename.renamed,
         }),
         Change::Message(said) => To::Message(encode_said(said, level)),
-        // No check of `level` is needed: homes propose `Announce` and `Create` only from feature level 3 on.
-        Change::Announce(announcement) => To::Announcement(encode_announcement(announcement, level)),
-        // No check of `level` is needed: homes propose `Retract` only from feature level 4 on.
+        Change::Announce(announcement) => To::Announcement(encode_announcement(announcement)),
         Change::Retract(retraction) => To::Retract(proto::Retraction {
             id: retraction.id.to_string(),
             by: retraction.by.as_ref().map(Nick::to_string),
             reason: retraction.reason.clone(),
             revisions: encode_revisions(&retraction.revisions, level),
-            feed_only: retraction.feed_only && Feature::FeedOnlyMessages.exists_at(level),
+            feed_only: retraction.feed_only,
         }),
-        // No check of `level` is needed: homes propose `TrimHistory` only from feature level 6 on.
         Change::TrimHistory(before) => To::TrimHistoryMs(before.0),
         // No check of `level` is needed: homes propose `Trim` only from feature level 22 on.
         Change::Trim(trimming) => To::Trim(encode_trimming(trimming)),
-        // No check of `level` is needed: only a room of feature level 13 or later takes imports.
         Change::Import(ImportedMessage { message, sender, is_older }) => {
             let kept = ArchivedMessage { archive: 0, index: 0, message: message.clone(), sender: sender.clone() };
             if *is_older { To::ImportOlder(archive::encode(&kept)) } else { To::Import(archive::encode(&kept)) }
@@ -69,23 +64,19 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
             config: Some(encode_config(&whole.config)),
             occupant_key: whole.occupant_key.to_vec(),
             items: whole.items.iter().map(|item| encode_item(item, level)).collect(),
-            notes_time: whole.notes_time && Feature::RoomInfo.exists_at(level),
-            is_imported: whole.is_imported && Feature::Imports.exists_at(level),
+            notes_time: whole.notes_time,
+            is_imported: whole.is_imported,
         }),
         Change::Subject { said, text } => {
             To::Subject(proto::Subject { said: Some(encode_said(said, level)), text: text.clone() })
         }
         Change::Private(private) => To::Private(encode_private(private, level)),
-        Change::Moderate(moderation) if moderation.is_noted && Feature::ModerationLog.exists_at(level) => {
-            To::NotedModeration(encode_moderation(moderation, level))
-        }
+        Change::Moderate(moderation) if moderation.is_noted => To::NotedModeration(encode_moderation(moderation, level)),
         Change::Moderate(moderation) => To::Moderation(encode_moderation(moderation, level)),
-        // No check of `level` is needed: homes propose `Invite` and `Reaffirm` only from feature level 6 on.
         Change::Invite(change) => To::Invitations(encode_invitations(change, level)),
         Change::Reaffirm(items) => {
             To::Reaffirm(proto::Moderation { actor: None, items: items.iter().map(|item| encode_item(item, level)).collect() })
         }
-        // No check of `level` is needed: homes propose `Unmute` only from feature level 4 on.
         Change::Unmute(unmute) => {
             To::Unmute(proto::Unmute { jid: unmute.jid.to_string(), heard: unmute.heard.iter().map(Nick::to_string).collect() })
         }
@@ -93,7 +84,6 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
             jid: jid.to_string(),
             nick: nick.to_string(),
             affiliation: encode_affiliation(*affiliation).into(),
-            // A mark proves that the cluster has its level, even if this home has not heard of that yet.
             is_of_domain: *is_of_domain,
             wants_copies: *wants_copies,
         }),
@@ -103,21 +93,16 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
         Change::Configure(configuration) => To::Configure(proto::Configuration {
             config: Some(encode_config(&configuration.config)),
             removed: configuration.removed.iter().map(Nick::to_string).collect(),
-            roles: if Feature::ConfiguredRoles.exists_at(level) { encode_roles(&configuration.roles) } else { Vec::new() },
-            ranks: configuration
-                .ranks
-                .as_ref()
-                .filter(|_| Feature::RankLists.exists_at(level))
-                .map(|ranks| encode_moderation(ranks, level)),
+            roles: encode_roles(&configuration.roles),
+            ranks: configuration.ranks.as_ref().map(|ranks| encode_moderation(ranks, level)),
             resends_presences: configuration.resends_presences && Feature::ResentPresences.exists_at(level),
         }),
         Change::Destroy(end) => To::Destroy(proto::Destruction {
             alternate: end.alternate.as_ref().map(BareJid::to_string),
             password: end.password.clone(),
             reason: end.reason.clone(),
-            grave_until_ms: end.tombstone_until.map(|until| until.0).filter(|_| Feature::RoomTombstones.exists_at(level)),
+            grave_until_ms: end.tombstone_until.map(|until| until.0),
         }),
-        // No check of `level` is needed: homes propose `VCard` and `Hat` only from feature level 4 on.
         Change::VCard(vcard) => To::Vcard(looks::encode_vcard(vcard.as_deref())),
         Change::Hat(change) => To::Hat(looks::encode_hat_change(change)),
         Change::Detach { attachment } => To::Detach(attachment.0),
@@ -237,14 +222,14 @@ pub(super) fn decode_change(change: proto::entry::Change, jid: &BareJid) -> Deco
     })
 }
 
-fn seat(seat: &Seat, level: u32) -> proto::Seat {
+fn seat(seat: &Seat) -> proto::Seat {
     proto::Seat {
         session: Some(session(&seat.session)),
         attachment: seat.attachment.0,
         presence: seat.presence.as_str().to_owned(),
-        lang: seat.lang.as_ref().map(ToString::to_string).filter(|_| Feature::StanzaDetails.exists_at(level)),
-        follows_affiliations: seat.follows.affiliations && Feature::Versioning.exists_at(level),
-        follows_presences: seat.follows.presences && Feature::Versioning.exists_at(level),
+        lang: seat.lang.as_ref().map(ToString::to_string),
+        follows_affiliations: seat.follows.affiliations,
+        follows_presences: seat.follows.presences,
     }
 }
 
@@ -260,27 +245,27 @@ fn read_seat(seat: Option<proto::Seat>) -> Decoded<Seat> {
     })
 }
 
-fn encode_join(join: &change::Join, level: u32) -> proto::Join {
+fn encode_join(join: &change::Join) -> proto::Join {
     proto::Join {
-        seat: Some(seat(&join.seat, level)),
+        seat: Some(seat(&join.seat)),
         nick: join.nick.to_string(),
         role: role(join.role).into(),
-        assigned_voice: join.assigned_voice.filter(|_| Feature::Guards.exists_at(level)),
-        is_assigned_visitor: join.is_assigned_visitor && Feature::AssignedVisitors.exists_at(level),
+        assigned_voice: join.assigned_voice,
+        is_assigned_visitor: join.is_assigned_visitor,
         is_privileged: join.is_privileged,
         renamed: join.renamed,
         replaces: join.replaces.as_ref().map(ToString::to_string),
         history_chars: join.history.chars,
         history_stanzas: join.history.stanzas,
         history_since_ms: join.history.since.map(|since| since.0),
-        known_affiliations: join.known.affiliations.map(|version| version.0).filter(|_| Feature::Versioning.exists_at(level)),
-        known_presences: join.known.presences.map(|version| version.0).filter(|_| Feature::Versioning.exists_at(level)),
+        known_affiliations: join.known.affiliations.map(|version| version.0),
+        known_presences: join.known.presences.map(|version| version.0),
         creation: join.creation.as_deref().map(|creation| proto::Creation {
             config: Some(encode_config(&creation.config)),
             occupant_key: creation.occupant_key.to_vec(),
-            locked_until_ms: creation.locked_until.map(|until| until.0).filter(|_| Feature::LockDeadlines.exists_at(level)),
-            notes_time: creation.notes_time && Feature::RoomInfo.exists_at(level),
-            notes_creator: creation.notes_creator && Feature::RoomCreators.exists_at(level),
+            locked_until_ms: creation.locked_until.map(|until| until.0),
+            notes_time: creation.notes_time,
+            notes_creator: creation.notes_creator,
         }),
     }
 }
@@ -327,16 +312,16 @@ fn encode_said(said: &change::Said, level: u32) -> proto::Said {
         lang: said.lang.as_ref().map(ToString::to_string),
         content: said.content.as_str().to_owned(),
         historic: said.historic,
-        dated: said.dated && Feature::StanzaDetails.exists_at(level),
-        keyed_id: said.keyed_id && Feature::KeyedStanzaIds.exists_at(level),
-        retracts: said.retracts.as_ref().map(ToString::to_string).filter(|_| Feature::Retractions.exists_at(level)),
-        slowed_ms: said.slowed.map(|slowed| slowed.spoke.0).filter(|_| Feature::SlowMode.exists_at(level)),
-        speakers_max: said.slowed.and_then(|slowed| slowed.speakers_max).filter(|_| Feature::LastingPostIds.exists_at(level)),
+        dated: said.dated,
+        keyed_id: said.keyed_id,
+        retracts: said.retracts.as_ref().map(ToString::to_string),
+        slowed_ms: said.slowed.map(|slowed| slowed.spoke.0),
+        speakers_max: said.slowed.and_then(|slowed| slowed.speakers_max),
         revisions: encode_revisions(&said.revisions, level),
-        skips_history: said.skips_history && Feature::HistoryFilter.exists_at(level),
-        names_session: said.names_session && Feature::ArchivedFullJids.exists_at(level),
-        feed_only: said.feed_only && Feature::FeedOnlyMessages.exists_at(level),
-        unstored_id: said.unstored_id && Feature::UnstoredIds.exists_at(level),
+        skips_history: said.skips_history,
+        names_session: said.names_session,
+        feed_only: said.feed_only,
+        unstored_id: said.unstored_id,
         is_archive_paused: said.is_archive_paused && Feature::PausedArchiveIds.exists_at(level),
         remote: encode_remote(said.remote.as_ref(), level),
     }
@@ -363,14 +348,14 @@ fn decode_said(said: proto::Said) -> change::Said {
     }
 }
 
-fn encode_announcement(announcement: &change::Announcement, level: u32) -> proto::Announcement {
-    let window = announcement.retry_window.as_ref().filter(|_| Feature::LastingPostIds.exists_at(level));
+fn encode_announcement(announcement: &change::Announcement) -> proto::Announcement {
+    let window = announcement.retry_window.as_ref();
     proto::Announcement {
-        nick: announcement.nick.as_ref().map(Nick::to_string).filter(|_| Feature::AnnouncementNicks.exists_at(level)),
+        nick: announcement.nick.as_ref().map(Nick::to_string),
         id: announcement.id.as_ref().map(ToString::to_string),
         content: announcement.content.as_str().to_owned(),
-        from: announcement.from.as_ref().map(BareJid::to_string).filter(|_| Feature::MessageCalls.exists_at(level)),
-        subject: announcement.subject.clone().filter(|_| Feature::MessageCalls.exists_at(level)),
+        from: announcement.from.as_ref().map(BareJid::to_string),
+        subject: announcement.subject.clone(),
         retry_window: window.map(|window| proto::RetryWindow { start_ms: window.start.0, end_ms: window.end.0 }),
     }
 }
@@ -392,16 +377,11 @@ fn encode_revisions(revisions: &[change::Retracted], level: u32) -> Vec<proto::R
         nick: message.nick.as_ref().map(Nick::to_string),
         occupant_id: message.occupant_id.as_ref().map(ToString::to_string),
         id: message.id.as_ref().map(ToString::to_string),
-        mentioned: message
-            .mentioned
-            .iter()
-            .filter(|_| Feature::LastingRetractions.exists_at(level))
-            .map(BareJid::to_string)
-            .collect(),
-        id_digests: message.id_digests.iter().copied().filter(|_| Feature::ThoroughRetractions.exists_at(level)).collect(),
+        mentioned: message.mentioned.iter().map(BareJid::to_string).collect(),
+        id_digests: message.id_digests.clone(),
         imported_at: message.imported_at.filter(|_| Feature::OlderParts.exists_at(level)),
     };
-    revisions.iter().filter(|_| Feature::WipedCorrections.exists_at(level)).map(encode).collect()
+    revisions.iter().map(encode).collect()
 }
 
 fn decode_revision(message: proto::Retracted) -> change::Retracted {

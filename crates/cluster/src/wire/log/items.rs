@@ -10,7 +10,7 @@ use super::{Decoded, full_jid, lacks, proto};
 pub(super) fn encode_item(item: &Item, level: u32) -> proto::Item {
     let item = match item {
         Item::Role { nick, role: given, reason, mute } => {
-            let mute = mute.as_ref().filter(|_| Feature::TimedModeration.exists_at(level));
+            let mute = mute.as_ref();
             proto::item::Item::Role(proto::RoleItem {
                 nick: nick.to_string(),
                 role: role(*given).into(),
@@ -20,7 +20,6 @@ pub(super) fn encode_item(item: &Item, level: u32) -> proto::Item {
                 also_muted: mute.iter().flat_map(|mute| &mute.others).map(Nick::to_string).collect(),
             })
         }
-        // No check of `level` is needed: homes propose this item only from feature level 18 on.
         Item::Mute { jid, muted, reason, roles } => proto::item::Item::Mute(proto::MuteItem {
             jid: jid.to_string(),
             until: muted.map(|muted| encode_end(muted.until)),
@@ -36,8 +35,7 @@ pub(super) fn encode_item(item: &Item, level: u32) -> proto::Item {
                 reason: reason.clone(),
                 evicted: evicted.as_ref().map(Nick::to_string),
                 roles: encode_roles(roles),
-                until: until.map(encode_end).filter(|_| Feature::TimedModeration.exists_at(level)),
-                // A mark proves that the cluster has its level, even if this home has not heard of that yet.
+                until: until.map(encode_end),
                 is_of_team: *is_of_team,
                 keeps_wish: *keeps_wish && Feature::LastingWishes.exists_at(level),
             })

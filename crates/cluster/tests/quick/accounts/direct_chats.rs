@@ -2,7 +2,6 @@
 
 use conclave_accounts::{AccountIq, Payloads, QueryOutcome};
 use conclave_cluster::home::Directory;
-use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_xmpp::archive::{AccountMessage, InMemory, Retention};
 use conclave_xmpp::{Element, Fragment, FullJid, Stanza, StanzaName, StanzaWriter, Timestamp, ns, stanza_text};
 
@@ -49,7 +48,7 @@ impl Inbox {
         let request = AccountIq::of(&FullJid::parse("ann@o/1").unwrap(), &stanza).unwrap();
 
         let accounts = self.world.homes[0].replica.shard().accounts();
-        let outcome = accounts.query(&request, &Directory::default(), &Payloads::new(&|_| None), Timestamp(0), FEATURE_LEVEL);
+        let outcome = accounts.query(&request, &Directory::default(), &Payloads::new(&|_| None), Timestamp(0));
         let Ok(QueryOutcome::DirectChats(asked)) = outcome else { panic!("{outcome:?}") };
         let Ok(answer) = asked.answer(&InMemory(&self.records), self.retention);
         assert!(answer.rest.len() < 256 * 1024);

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use conclave_accounts::features::announcement::{Announcement, RECIPIENTS_MAX};
 use conclave_cluster::delivery::request::{RequestKind, WhichSessions};
-use conclave_cluster::meta::{Meta, MetaRefusal};
-use conclave_xmpp::{BareJid, Feature};
+use conclave_cluster::meta::Meta;
+use conclave_xmpp::BareJid;
 use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, timeout_at};
 use tracing::info;
@@ -33,8 +33,6 @@ pub struct Announced {
 /// Why nothing was sent.
 #[derive(Debug, thiserror::Error)]
 pub enum AnnounceError {
-    #[error(transparent)]
-    Level(MetaRefusal),
     #[error("an announcement can go to {} accounts at most, and this one has more recipients", RECIPIENTS_MAX)]
     TooManyRecipients,
     #[error("this node is still sending an announcement; retry")]
@@ -48,7 +46,6 @@ pub enum AnnounceError {
 impl Hub {
     pub async fn announce(self: &Arc<Self>, announcement: &Announcement) -> Result<Announced, AnnounceError> {
         let meta = self.peers.meta.borrow().clone();
-        meta.check_level(Feature::Announcements).map_err(AnnounceError::Level)?;
 
         // The homes ignore a drained node, so every message would time out.
         let me = self.peers.me.borrow().node;

@@ -15,7 +15,7 @@ use crate::shards::home_terms::backend_settings_of;
 const SETTINGS_PAUSE: Duration = Duration::from_millis(20);
 
 impl Hub {
-    /// Reads one page of a shard's feed. The cluster must have `Feature::EventFeed`. Cancel-safe.
+    /// Reads one page of a shard's feed. Cancel-safe.
     ///
     /// `None` means that the shard is unavailable: it has no home, or its home cannot read that part of the archive now. A home
     /// that has just frozen delays this answer by up to 4.5 s.

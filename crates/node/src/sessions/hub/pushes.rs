@@ -6,7 +6,7 @@ use std::time::Duration;
 use conclave_accounts::features::push::PushRequest;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::BareJid;
 use tokio::time::{sleep, timeout};
 
 use super::Hub;
@@ -22,9 +22,6 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 impl Hub {
     /// Sends a request to the home of `account`, and retries it in the background.
     pub async fn tell_push(self: &Arc<Self>, account: &BareJid, request: PushRequest) {
-        if !self.service().has(Feature::Push) {
-            return;
-        }
         let (hub, shard) = (self.clone(), self.shard_of(account));
         let told = timeout(RETRYING_MAX, async move {
             while hub.ask_own(shard, RequestKind::Push(request.clone())).await != Ok(Some(Verdict::Done)) {

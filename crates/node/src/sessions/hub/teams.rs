@@ -27,7 +27,7 @@ pub struct TeamReport {
 }
 
 impl Hub {
-    /// Waits up to `limit` until all shards have finished `revision` of the groups. The cluster must have `Feature::Teams`.
+    /// Waits up to `limit` until all shards have finished `revision` of the groups.
     pub async fn wait_for_teams(&self, revision: u64, query: &TeamQuery, limit: Duration) -> TeamReport {
         let waits = self.shards().map(|shard| timeout(limit, self.wait_for_teams_in(shard, revision, query)));
         let answers = join_all(waits).await;

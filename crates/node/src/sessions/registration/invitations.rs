@@ -47,7 +47,7 @@ impl Registrar {
     fn details(&self, invitation: &AccountInvitation, token: &str) -> Element {
         let links = self.accounts.links_of(invitation, token);
         let qr = links.url.as_deref().and_then(qr_code).map(|rows| rows.join(" "));
-        let takes_name = invitation.kind == InvitationKind::Account && self.accounts.has_full_names();
+        let takes_name = invitation.kind == InvitationKind::Account;
         let full_name = invitation.full_name.as_ref().map_or("", FullName::as_str);
 
         Element::new("details", ns::INVITATION)

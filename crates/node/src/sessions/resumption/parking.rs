@@ -45,9 +45,6 @@ pub struct Parking {
     with_push_max: Duration,
     /// The setting `parked_bytes_max`.
     bytes_max: u64,
-    /// Whether the operator has set `resume_seconds_max` explicitly. Without that setting, resumption requires a feature level at
-    /// which sessions can move between nodes.
-    is_asked_for: bool,
     pace: Pace,
     hub: Arc<Hub>,
     shutdown: CancellationToken,
@@ -105,7 +102,6 @@ impl Parking {
             seconds_max: settings.limits.resume_seconds_max,
             with_push_max: Duration::from_secs(settings.limits.resume_push_seconds_max.into()),
             bytes_max,
-            is_asked_for: settings.given.contains("resume_seconds_max"),
             pace: Pace::of(&settings.limits),
             hub,
             shutdown,
@@ -118,8 +114,7 @@ impl Parking {
     /// Makes a session resumable for `seconds`, capped by the settings, and returns its resumption token. `None` if `seconds` is
     /// 0 or resumption is disabled.
     pub async fn issue(self: &Arc<Self>, session: &OpenSession, seconds: u32, acks: Arc<AckCounter>) -> Option<(String, Ticket)> {
-        let is_on = self.is_asked_for || session.can_be_kept();
-        let seconds = Some(seconds.min(self.seconds_max)).filter(|seconds| is_on && *seconds > 0)?;
+        let seconds = Some(seconds.min(self.seconds_max)).filter(|seconds| *seconds > 0)?;
         let handle = session.handle().clone();
         let place = self.first_place(handle.session.id)?;
         session.start_mirroring(seconds, acks.clone()).await;

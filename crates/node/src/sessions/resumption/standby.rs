@@ -12,7 +12,7 @@ use conclave_cluster::journal::fetch::{Given, NotResumed, Wanted};
 use conclave_cluster::journal::standby::{BatchId, FETCHES_STALL_AFTER, Held, HolderId, Journals, KEPT_BEYOND_GRACE, Refusal};
 use conclave_cluster::wire::journal::{decode, encode_snapshot};
 use conclave_raft::{Caller, PeerState, PeerStatus};
-use conclave_xmpp::{BareJid, Feature, FullJid, Session};
+use conclave_xmpp::{BareJid, FullJid, Session};
 use futures_util::{Stream, StreamExt};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep;
@@ -151,13 +151,7 @@ impl Standby {
     fn orphans_in<'a>(&self, journals: &'a Journals, hub: &Hub) -> Vec<Orphan<'a>> {
         let lives = hub.peers.meta.borrow().topology().incarnations();
         let processes = self.peer_processes(hub);
-        let mut orphans = journals.orphans(&lives, &processes, *hub.peers.me.borrow());
-
-        if !hub.service().has(Feature::Adoption) {
-            // An older holder that has only stalled would end the streams with `conflict`, after which clients do not resume.
-            orphans.retain(|orphan| orphan.header.has_push);
-        }
-        orphans
+        journals.orphans(&lives, &processes, *hub.peers.me.borrow())
     }
 
     /// The newest process of each peer that this node has met, by node.

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use conclave_cluster::scores::{LinkReport, SYNC_MAX, ScoreReport, ScoreVerdict, Usage};
-use conclave_xmpp::Feature;
 use futures_util::future::join_all;
 use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -69,7 +68,7 @@ impl Probes {
             if node == me {
                 cluster.raft().trial_sync().await;
             } else if let Some(mut client) = client(cluster, node) {
-                // The status shows a node that is away.
+                // The error is ignored, because the status shows a node that is away.
                 let _ = client.try_disk(wire::TryDiskRequest {}).await;
             }
         };
@@ -99,13 +98,8 @@ async fn probe_again(cluster: Cluster, node: u32, count: u32) {
     }
 }
 
-/// The peers that count for scores, with the numbers of their starts. There are none while older nodes may run, because those
-/// would hand the homes straight back.
+/// The peers that count for scores, with the numbers of their starts.
 fn starts(cluster: &Cluster, peers: &[u32]) -> BTreeMap<u32, u64> {
-    if !cluster.meta().borrow().has(Feature::Scores) {
-        return BTreeMap::new();
-    }
-
     let known = cluster.raft().peers().into_iter();
     let starts = known.filter_map(|peer| Some((number_of(peer.node)?, peer.incarnation.unwrap_or(0))));
     starts.filter(|(node, _)| peers.contains(node)).collect()

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use conclave_cluster::clocks;
-use conclave_xmpp::Feature;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -47,7 +46,7 @@ impl Probes {
     /// future, so the caller must set a timeout.
     ///
     /// # Errors
-    /// The feature level is too low, or a clock has jumped.
+    /// A clock has jumped.
     pub async fn repair_time(&self, cluster: &Cluster, accept_clocks: bool) -> Result<String, String> {
         if accept_clocks {
             return self.accept(cluster).await;
@@ -64,9 +63,6 @@ impl Probes {
                     0 => "the time of no shard is ahead".to_owned(),
                     count => format!("took the time of {} back to {}", shards(count), ticks::wall_clock()),
                 });
-            }
-            if !cluster.meta().borrow().has(Feature::TimeRewinds) {
-                return Err("the cluster's feature level is too low for this; `conclave cluster upgrade` raises it".to_owned());
             }
             repaired.extend(ahead);
             sleep(RETRY).await;

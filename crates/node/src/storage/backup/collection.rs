@@ -7,7 +7,6 @@ use std::time::Duration;
 use conclave_cluster::meta::{Meta, archived_in, is_account};
 use conclave_files::Blob;
 use conclave_raft::{GroupId, GroupState, NodeId, ProgressCounter, RaftNode};
-use conclave_xmpp::Feature;
 use tokio::time::timeout;
 
 use super::{BackupHeader, Destination, META, Writer, files, group_of, name_of};
@@ -51,17 +50,11 @@ pub async fn collect<W: Write + Send + 'static>(
     let mut blobs = Vec::new();
     for shard in (0..meta.topology().shards()).filter(|shard| meta.topology().placement(*shard).is_some()) {
         let group = group_of(shard);
-        let has_archive = meta.has(Feature::Archives);
-        let voters = meta.topology().copy_holders(shard).iter().filter(|_| has_archive).map(|node| NodeId((*node).into()));
+        let voters = meta.topology().copy_holders(shard).iter().map(|node| NodeId((*node).into()));
         let obtaining = obtain(raft, archives, shard, voters.collect());
-        let obtained = if has_archive {
-            let waited = keep_alive(writer, group, raft.backup_progress(), obtaining).await;
-            let (returned, obtained) = waited.map_err(|cause| unwritten(group, &cause))?;
-            writer = returned;
-            obtained
-        } else {
-            obtaining.await
-        };
+        let waited = keep_alive(writer, group, raft.backup_progress(), obtaining).await;
+        let (returned, obtained) = waited.map_err(|cause| unwritten(group, &cause))?;
+        writer = returned;
 
         match obtained {
             Ok((state, archive)) => {
@@ -88,10 +81,7 @@ pub async fn collect<W: Write + Send + 'static>(
         let written = files::write_all(writer, uploads, blobs).await;
         let unread;
         (writer, unread) = written.map_err(|cause| format!("a file could not be written: {cause}"))?;
-
-        if meta.has(Feature::UnreadFileCounts) {
-            writer.note_unread_files(files::count_stored(raft, &unread).await);
-        }
+        writer.note_unread_files(files::count_stored(raft, &unread).await);
     }
     blocking(move || writer.end().map(drop)).await.map_err(|cause| format!("the backup could not be completed: {cause}"))?;
     Ok(Collected { time, shortage })
@@ -127,8 +117,8 @@ fn begin<W: Write>(to: W, state: &GroupState, time: u64) -> io::Result<(Writer<W
     Ok((writer, meta))
 }
 
-/// Gets the state of a shard, and a cursor over its archive. `voters` are the nodes to copy the archive from. If the cluster has
-/// no archives, `voters` is empty and there is no cursor.
+/// Gets the state of a shard, and a cursor over its archive. `voters` are the nodes to copy the archive from. If meta has not
+/// recorded any yet, because the shard is new, there is no cursor.
 async fn obtain<'a>(
     raft: &RaftNode,
     archives: &'a Archives,

@@ -9,7 +9,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use conclave_files::Blob;
 use conclave_raft::{Channel, NodeId};
-use conclave_xmpp::Feature;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tonic::{Code, Request, Response, Status};
@@ -64,8 +63,7 @@ impl FilesService {
     /// Whether the shard's files allow the removal of its voter `old`. A starting node cannot tell yet.
     pub(crate) async fn allows_removal(&self, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
         let Some(files) = self.0.get() else { return false };
-        let has_files = files.cluster.meta().borrow().has(Feature::Files);
-        let Some(old) = number_of(old).filter(|_| has_files) else { return true };
+        let Some(old) = number_of(old) else { return true };
         let staying: Vec<u32> = staying.iter().copied().filter_map(number_of).collect();
         if old == files.me {
             return files.is_dispensable(shard, &staying).await;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use conclave_node::storage::space;
 use conclave_streams::tls::days_or_hours;
-use conclave_xmpp::{Feature, Timestamp};
+use conclave_xmpp::Timestamp;
 
 use super::units::{DAY, HOUR, bytes};
 use super::{ClusterStatus, NodeFigures, NodeLine, NodeStands};
@@ -45,7 +45,7 @@ impl ClusterStatus {
     fn backup_warning(&self) -> Option<String> {
         let Some(last) = self.last_backup else {
             let text = "the cluster has no backup; run `conclave backup create FILE`, and set up a daily job";
-            return Feature::BackupTimes.exists_at(self.feature_level).then(|| text.to_owned());
+            return Some(text.to_owned());
         };
 
         let age = self.time.saturating_sub(last);

@@ -12,7 +12,7 @@ use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::unsaved::BUSY_TEXT;
 use conclave_node::accounts::AccountError;
 use conclave_node::{Node, ticks};
-use conclave_xmpp::{BareJid, Element, Feature};
+use conclave_xmpp::BareJid;
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
@@ -277,7 +277,7 @@ impl ImportAccount {
             let mut plan = plan.ok_or("the command has ended")?;
             plan.omissions.extend(omission);
 
-            let full_name = read_full_name(&user, feature_level).unwrap_or_else(|cause| {
+            let full_name = login::full_name(&user).unwrap_or_else(|cause| {
                 plan.omissions.insert(format!("the full name: {cause}"));
                 None
             });
@@ -353,14 +353,6 @@ fn check_not_deleted(node: &Node, jid: &BareJid, source: &Source, extraction: Op
     Err(AdminError::conflict(
         "the account was deleted here; to bring it back without its bans, name it in --replace-accounts=NAME",
     ))
-}
-
-fn read_full_name(user: &Element, feature_level: u32) -> Result<Option<FullName>, String> {
-    let name = login::full_name(user)?;
-    if name.is_some() && !Feature::FullNames.exists_at(feature_level) {
-        return Err(format!("it needs feature level {}", Feature::FullNames.level()));
-    }
-    Ok(name)
 }
 
 async fn has_name_as_password(jid: &BareJid, account: &Account) -> bool {

@@ -230,12 +230,7 @@ impl Operation for UserExport {
             None => (self.page.as_deref(), generation_now().unwrap_or_default()),
         };
         let cursor = cursor.map_or(Some(ExportCursor::Contacts), ExportCursor::parse);
-        let is_known = |cursor: &ExportCursor| match cursor {
-            ExportCursor::Contacts | ExportCursor::Storage | ExportCursor::Archive(_) => true,
-            ExportCursor::Offline => node.hub.service().has(conclave_xmpp::Feature::MessageImports),
-            ExportCursor::Reports(_) => false,
-        };
-        let cursor = cursor.filter(is_known).ok_or_else(invalid)?;
+        let cursor = cursor.filter(|cursor| !matches!(cursor, ExportCursor::Reports(_))).ok_or_else(invalid)?;
         let failed = || format!("cannot export {account}: its home is not responding, or cannot read the data; retry");
         let read = tokio::time::timeout(EXPORT_RETRIES_MAX, with_retries(|| node.hub.export(&account, cursor))).await;
         let page = read.map_err(|_| AdminError::unavailable(failed()))??;

@@ -7,7 +7,7 @@ use conclave_node::Node;
 use conclave_node::accounts::AccountError;
 use conclave_node::accounts::console_admins::AdminPassword;
 use conclave_node::accounts::links::web_url;
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::BareJid;
 use serde::{Deserialize, Serialize};
 use tracing::info;
 
@@ -58,8 +58,6 @@ impl Operation for GrantAdmin {
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Grant> {
         let node = context.node();
-        node.cluster.meta().borrow().check_level(Feature::ConsoleAdmins)?;
-
         let account = node.accounts.account(&self.name)?;
         let notes = self.create_from_directory(context, &account).await?;
         let found = node.accounts.get(&account);

@@ -5,8 +5,8 @@ use conclave_cluster::meta::ApiRight;
 use conclave_muc::archive::MessageSearch;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::Node;
+use conclave_xmpp::BareJid;
 use conclave_xmpp::content::ContentKind;
-use conclave_xmpp::{BareJid, Feature};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -89,10 +89,6 @@ impl Operation for RoomMessages {
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<MessagePage> {
         let node = context.node();
         let content_kind = self.content_kind.as_deref().map(ContentKind::parse).transpose().map_err(AdminError::invalid)?;
-        if content_kind.is_some() {
-            // An older home would ignore the filter.
-            node.cluster.meta().borrow().check_level(Feature::ContentKinds)?;
-        }
 
         let search = MessageSearch {
             id: None,

@@ -3,7 +3,6 @@
 use clap::Args;
 use conclave_cluster::meta::{ActorKind, ApiRight, AuditOutcome, AuditRow, Meta};
 use conclave_node::membership::AuditText;
-use conclave_xmpp::Feature;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -131,8 +130,6 @@ impl Query for AuditList {
         }
 
         let meta = context.node().cluster.meta().borrow().clone();
-        meta.check_level(Feature::AuditTrail)?;
-
         let mut matches = self.matches(&meta, below);
         let rows = matches.by_ref().take(LIST_MAX).collect();
         let more = matches.next().is_some();

@@ -4,7 +4,7 @@ use clap::Args;
 use conclave_cluster::meta::{ApiRight, Ban, MetaRequest};
 use conclave_node::{Node, ticks};
 use conclave_xmpp::access::Sanction;
-use conclave_xmpp::{BareJid, Feature, Jid};
+use conclave_xmpp::{BareJid, Jid};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -174,8 +174,6 @@ fn check_bannable(node: &Node, jid: &BareJid) -> Result<(), String> {
 }
 
 async fn commit(node: &Node, jid: BareJid, ban: Option<Ban>) -> AdminResult<Done> {
-    // An older leader could not read the request.
-    node.cluster.meta().borrow().check_level(Feature::Bans)?;
     let former = former_meta(node).await;
     ask_meta(node, MetaRequest::Ban(jid.clone(), ban)).await?;
 

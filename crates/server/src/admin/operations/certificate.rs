@@ -5,7 +5,7 @@ use conclave_cluster::meta::MetaRefusal;
 use conclave_node::Node;
 use conclave_node::membership::MetaError;
 use conclave_node::ticks;
-use conclave_xmpp::{Feature, Timestamp};
+use conclave_xmpp::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::in_time;
@@ -47,7 +47,6 @@ impl CertificateStatus {
             return Err("this node orders no certificates; set `acme_directory` on all nodes, and restart them".to_owned());
         }
         let meta = node.cluster.meta().borrow().clone();
-        meta.check_level(Feature::Acme).map_err(|refusal| refusal.to_string())?;
 
         let now = ticks::unix_seconds();
         let names = acme::names(&node.settings, &meta);

@@ -4,7 +4,7 @@ use clap::Args;
 use conclave_accounts::features::conversations::{ListRequest, Positions};
 use conclave_cluster::meta::ApiRight;
 use conclave_node::sessions::session::conversations::list_for_backend;
-use conclave_xmpp::{Condition, Element, Feature, StanzaError, ns};
+use conclave_xmpp::{Condition, Element, StanzaError, ns};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -78,7 +78,6 @@ impl Operation for UserConversations {
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<ConversationPage> {
         let node = context.node();
-        node.cluster.meta().borrow().check_level(Feature::UnreadCounts)?;
         let account = node.accounts.find(&self.name)?;
 
         let mut rooms = Positions::new();

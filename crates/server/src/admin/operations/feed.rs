@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use conclave_cluster::meta::ApiRight;
 use conclave_node::Node;
-use conclave_xmpp::Feature;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -72,7 +71,7 @@ impl Query for FeedRead {
 impl FeedRead {
     async fn read_within(self, node: &Node, wait: Duration) -> Result<FeedPage, AdminError> {
         let deadline = Instant::now() + wait;
-        let origin = origin(node)?;
+        let origin = origin(node);
         let stopping = || AdminError::unavailable("this node is stopping; read on at another node");
 
         let reading = async {
@@ -109,14 +108,9 @@ impl ListEvents {
     }
 }
 
-fn origin(node: &Node) -> Result<Origin, AdminError> {
+fn origin(node: &Node) -> Origin {
     let meta = node.cluster.meta().borrow().clone();
-    if !meta.has(Feature::EventFeed) {
-        return Err(AdminError::unavailable(
-            "the cluster has no events at this feature level; upgrade all nodes to this version, then run `conclave cluster upgrade`",
-        ));
-    }
-    Ok(Origin { secret: node.accounts.secret("event cursors"), shards: meta.topology().shards() })
+    Origin { secret: node.accounts.secret("event cursors"), shards: meta.topology().shards() }
 }
 
 pub(crate) fn calls() -> Vec<Call> {

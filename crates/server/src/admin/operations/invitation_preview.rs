@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use conclave_cluster::meta::{ApiRight, FullName, Meta, TeamId, Teams};
 use conclave_node::Node;
 use conclave_node::accounts::links::web_url;
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::BareJid;
 use futures_util::future::try_join_all;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -117,7 +117,6 @@ impl Query for PreviewInvitations {
 
         // A lagging node would miss an open invitation, and the caller would then end a link that was sent.
         let meta = confirmed_meta(node).await?;
-        meta.check_level(Feature::FullNames)?;
 
         let common: Vec<TeamId> = self.groups.iter().map(|group| Ok(group.find(&meta)?.id)).collect::<AdminResult<_>>()?;
         let mut rows: Vec<PreviewRow> = rows.into_iter().map(|row| PreviewRow::of(row, &common, node, &meta)).collect();

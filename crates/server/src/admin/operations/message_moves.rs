@@ -6,7 +6,7 @@ use conclave_accounts::features::import::offline::OfflineMessages;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::unsaved::BUSY_TEXT;
 use conclave_node::{Node, ticks};
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::BareJid;
 use serde::{Deserialize, Serialize};
 
 use super::account_moves::with_retries;
@@ -71,10 +71,6 @@ impl Operation for ImportDirectMessages {
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<DirectImport> {
         let node = context.node();
-        if !node.hub.service().has(Feature::MessageImports) {
-            return Err(AdminError::invalid(format!("direct messages need feature level {}", Feature::MessageImports.level())));
-        }
-
         let account = node.accounts.account(&self.name)?;
         let batch = self.batch.parse(&account)?;
         let request = MessageImport { account, generation: self.generation, batch };

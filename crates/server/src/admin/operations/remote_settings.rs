@@ -2,7 +2,6 @@
 
 use conclave_cluster::meta::{Actor, ApiRight, MetaRefusal};
 use conclave_config::{SettingDescription, describe_service_settings};
-use conclave_xmpp::Feature;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -91,8 +90,6 @@ impl Operation for CompareAndSet {
             check_writable(&key)?;
         }
 
-        // An older leader could not decode the request.
-        context.node().cluster.meta().borrow().check_level(Feature::CheckedChanges).map_err(refused)?;
         SetSetting { key, value, now }.replace(context.node(), Some(old)).await
     }
 }

@@ -5,7 +5,7 @@ use conclave_accounts::features::export::ExportCursor;
 use conclave_accounts::features::reports::listing::ReportCursor;
 use conclave_cluster::meta::{Actor, ApiRight, Meta, MetaRequest};
 use conclave_node::ticks;
-use conclave_xmpp::{Element, Feature, Jid, Timestamp, stanza_text};
+use conclave_xmpp::{Element, Jid, Timestamp, stanza_text};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -143,8 +143,6 @@ impl Reported {
             return Err(AdminError::invalid(format!("the reports about {address} were closed with all of {wider}; reopen that")));
         }
 
-        // An older leader could not read the request.
-        node.cluster.meta().borrow().check_level(Feature::SpamCleanup)?;
         ask_meta(node, MetaRequest::CloseReports(address.clone(), until)).await?;
         Ok(Done { account: address.to_string(), effect: Effect::default() })
     }
@@ -158,8 +156,6 @@ impl Query for ReportList {
         let account = meta.reports_to().filter(|account| node.accounts.exists(account)).ok_or_else(|| {
             AdminError::absent("no account keeps the reports; create one, and run `conclave settings set reports_to JID`")
         })?;
-        // An older home could not decode the request.
-        meta.check_level(Feature::AbuseReports)?;
 
         let failed = || format!("cannot read the reports: the home of {account} is not responding, or cannot read them; retry");
         let page = in_time(async { node.hub.export(&account, cursor).await.ok_or_else(failed) }).await?;

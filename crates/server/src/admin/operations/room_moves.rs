@@ -48,7 +48,7 @@ pub struct ImportTerms {
     /// Whether archives take older messages, and imported ones can be retracted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_older_parts: bool,
-    /// Whether the cluster takes personal archives and offline messages.
+    /// Always true. Without it, the commands of 0.22.0 leave personal archives and offline messages out.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub takes_direct_messages: bool,
     /// What can verify logins at this node. Null: the node is too old to tell.
@@ -179,11 +179,6 @@ impl Query for GetImportTerms {
     async fn read(self, context: &AdminContext<'_>) -> AdminResult<ImportTerms> {
         let node = context.node();
         let (service, meta) = (node.hub.service(), node.cluster.meta().borrow().clone());
-        if !service.has(Feature::Imports) {
-            return Err(AdminError::unavailable(
-                "the cluster's feature level is too low for this; upgrade all nodes to this version, then run `conclave cluster upgrade`",
-            ));
-        }
         let (rooms, _) = in_time(node.list(WhichRooms::new(String::new(), u32::MAX))).await?;
         let limits = ServiceTerms::read(meta.service(), &node.settings.of_the_service()).0.limits;
         let left_here = limits.archive_bytes_max.saturating_sub(node.archives.disk_bytes());
@@ -199,7 +194,7 @@ impl Query for GetImportTerms {
             archives_since: service.archives_since(ticks::wall_clock()).unwrap_or_default().0,
             asked_at: Timestamp::default(),
             has_older_parts: service.has(Feature::OlderParts),
-            takes_direct_messages: service.has(Feature::MessageImports),
+            takes_direct_messages: true,
             sources: Some(LoginSource::all_of(node)),
         })
     }

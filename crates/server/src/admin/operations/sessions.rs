@@ -55,9 +55,6 @@ impl Query for SessionList {
         let after = self.after.as_deref().map(FullJid::parse_lenient).transpose();
         let after = after.map_err(|cause| AdminError::invalid(format!("invalid session JID: {cause}")))?;
         let of = self.account.map(|account| node.domains().sessions(&account)).transpose()?;
-        if let Some(jid) = &of {
-            jid.check_at(node.hub.service().feature_level).map_err(|cause| AdminError::invalid(cause.to_string()))?;
-        }
 
         // Fetch one extra session to find out whether another page follows.
         let mut sessions = in_time(bound(node, WhichSessions { of, after, max: LIST_MAX as u32 + 1 })).await?;
@@ -104,7 +101,6 @@ impl Operation for SessionEnd {
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<SessionsEnded> {
         let node = context.node();
         let jid = node.domains().sessions(&self.jid)?;
-        jid.check_at(node.hub.service().feature_level).map_err(|cause| AdminError::invalid(cause.to_string()))?;
         match in_time(node.hub.close_sessions(&jid)).await? {
             0 => Err(AdminError::absent(format!("{jid} is not online"))),
             sessions => Ok(SessionsEnded { sessions }),

@@ -8,7 +8,6 @@ use conclave_config::{MORE_SERVICE_DOMAINS, check_in_cluster, check_service_sett
 use conclave_muc::BackendSettings;
 use conclave_node::Node;
 use conclave_node::storage::erasure::LISTED_LIMITS;
-use conclave_xmpp::Feature;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -100,8 +99,7 @@ impl SetSetting {
         }
 
         let warning = warning(node, &key, &to).await;
-        let is_shard_state =
-            BackendSettings::KEYS.contains(&key.as_str()) && Feature::EventFeed.exists_at(meta.topology().feature_level());
+        let is_shard_state = BackendSettings::KEYS.contains(&key.as_str());
         // Two admins who each add a domain must not remove the other's.
         let checked =
             (key == MORE_SERVICE_DOMAINS && !to.is_empty()).then(|| meta.service().get(&key).cloned().unwrap_or_default());
@@ -143,8 +141,7 @@ pub(super) fn erasing(now: bool) -> &'static str {
 fn undo_advice(node: &Node, limit: Limit) -> Option<String> {
     let hours = node.erasure.period().as_secs() / 3600;
     if hours == 0 {
-        let is_final = LISTED_LIMITS.contains(&limit) && !node.cluster.meta().borrow().has(Feature::Trash);
-        return is_final.then(|| format!("below feature level {}, the nodes erase at once", Feature::Trash.level()));
+        return None;
     }
 
     let key = limit.key();

@@ -51,9 +51,6 @@ impl Operation for TokenAdd {
             .and_then(|()| ApiToken::new(&secret, &may, days, ticks::unix_seconds()))
             .map_err(AdminError::invalid)?;
 
-        // An older leader could not decode the request.
-        context.node().cluster.meta().borrow().check_level_of_rights(&token)?;
-
         in_time(ask(context.node(), MetaRequest::AddApiToken { name: name.clone(), token })).await?;
         info!(token = name, may = may.join(","), days, "API token created");
         Ok(NewToken { token: secret })

@@ -10,7 +10,7 @@ pub(crate) mod rooms;
 use clap::Args;
 use conclave_cluster::meta::{Actor, ApiRight};
 use conclave_node::Node;
-use conclave_xmpp::{Feature, Timestamp};
+use conclave_xmpp::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -84,7 +84,7 @@ pub struct TrashItems {
 
 impl Query for TrashItems {
     async fn read(mut self, context: &AdminContext<'_>) -> AdminResult<Page<TrashLine>> {
-        let node = with_trash(context)?;
+        let node = context.node();
         if let Some(room) = &self.room {
             self.name = Some(node.domains().room(room)?.to_string());
             self.kind = Some(rooms::Rooms.name().to_owned());
@@ -140,7 +140,6 @@ impl Operation for TrashUndo {
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Obeyed> {
-        with_trash(context)?;
         check_person(context.actor, "bring back what an owner or an admin has removed")?;
 
         let Found { kind, line } = find(context, &self.item).await?;
@@ -161,7 +160,6 @@ impl Operation for TrashErase {
     }
 
     async fn run(self, context: &AdminContext<'_>) -> AdminResult<Obeyed> {
-        with_trash(context)?;
         let Found { kind, line } = find(context, &self.0.item).await?;
         Ok(Obeyed { text: kind.erase(context, &line.id).await? })
     }
@@ -210,7 +208,6 @@ async fn with_id(node: &Node, id: &str) -> Result<Option<Found>, AdminError> {
 
 /// Gives the audit trail the item's name and who has ended it. Nothing else knows them once the item has left the trash.
 async fn describe(node: &Node, item: &str, verb: &str) -> Option<String> {
-    node.cluster.meta().borrow().has(Feature::Trash).then_some(())?;
     let Found { kind, line } = find(&AdminContext::of_socket(node), item).await.ok()?;
 
     let name = if kind.has_names_of_users() { &line.id } else { &line.name };
@@ -231,12 +228,6 @@ fn missing(item: &str) -> AdminError {
 fn shown_time(time: Timestamp) -> String {
     let time = time.to_string();
     time.split_once('.').map_or(time.clone(), |(seconds, _)| format!("{seconds}Z"))
-}
-
-fn with_trash<'a>(context: &'a AdminContext<'_>) -> Result<&'a Node, AdminError> {
-    // An older node could not read the requests.
-    context.node().cluster.meta().borrow().check_level(Feature::Trash)?;
-    Ok(context.node())
 }
 
 fn check_person(actor: &Actor, action: &str) -> Result<(), AdminError> {

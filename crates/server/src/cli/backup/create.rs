@@ -14,7 +14,6 @@ use crate::admin::backup::{Backup, BackupSpace, BackupWithFiles, KEPT, SILENCE_M
 use crate::admin::call::{CliError, connect};
 use crate::admin::client::AdminClient;
 use crate::cli::bulk::{NodeDisk, Space};
-use crate::complaint::complain;
 
 const UNREAD_ADVICE: &str = "no running node can read them; look for `file_failed` in the nodes' logs";
 

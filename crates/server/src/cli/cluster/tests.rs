@@ -149,6 +149,7 @@ fn a_cluster_is_seen_at_a_glance() {
         survives no failure, because the cluster has only one node
 
         warnings:
+          the cluster has no backup; run `conclave backup create FILE`, and set up a daily job
           all nodes support feature level 2; enable it with `conclave cluster upgrade` (this cannot be undone)
 
         NODE  STATE    VERSION  UP       CLIENTS  ROOMS  DISK FREE  CERTIFICATE  LEADS

@@ -62,7 +62,7 @@ fn install(site: &SetupArgs, share: &Share, machine: &Machine<'_>, out: &mut imp
 
     let mut amended = settings::read(&site.settings_file())?.map(|former| machine.amend(&former, &new)).transpose()?;
     if let Some(amended) = &mut amended {
-        // Below feature level 21, a machine without a relay has got a copy of these.
+        // An earlier version has given a machine without a relay a copy of these.
         amend::replace_items(
             amended,
             "turn_urls",

@@ -5,7 +5,6 @@ use std::io::{self, IsTerminal, Write};
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
-use conclave_xmpp::Feature;
 use serde::{Deserialize, Serialize};
 use toml::Table;
 
@@ -29,7 +28,7 @@ pub(super) struct Share {
     pub members: Vec<Member>,
     pub settings: Table,
     pub files: NamedFiles,
-    /// The sharing machine's own relay, if the cluster knows it. No other machine's settings need it then.
+    /// The sharing machine's own relay. The cluster knows it, so no other machine's settings need it.
     pub relay_urls: Vec<String>,
 }
 
@@ -61,7 +60,7 @@ pub(super) fn run(site: &SetupArgs, out: &mut impl Write) -> Outcome {
     let status = obtain(&node, &GetClusterStatus {})?;
 
     // The cluster tells the new node of this machine's relay. A copy of its address would become outdated.
-    let relay_urls = if Feature::SiteRelays.exists_at(status.feature_level) { relay::former_urls(site) } else { Vec::new() };
+    let relay_urls = relay::former_urls(site);
     let mut settings = settings::read(&path)?.unwrap_or_default();
     amend::replace_items(&mut settings, "turn_urls", &relay_urls, &[]);
 

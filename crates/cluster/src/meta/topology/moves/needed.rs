@@ -2,8 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use conclave_xmpp::Feature;
-
 use super::{MoveReason, Obstacle, Planner};
 use crate::meta::{Placement, REPLICAS, REPLICAS_MAX};
 
@@ -162,7 +160,7 @@ impl Planner<'_> {
         // A site at its limit would otherwise stay short of copies. The receiver's ceiling keeps it from evicting.
         let lacks_copies = self.targets.get(shard).len() < vacancy.size.min(REPLICAS);
         let obstacle = |node: u32| {
-            let may_exceed = self.topology.has(Feature::Ceilings) && (lacks_copies || succeeds(node));
+            let may_exceed = lacks_copies || succeeds(node);
             self.against_copy(node, shard).filter(|obstacle| !may_exceed || *obstacle != Obstacle::ArchiveLimit)
         };
 

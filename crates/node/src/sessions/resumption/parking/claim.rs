@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_cluster::gateway;
-use conclave_xmpp::{BareJid, Feature, Session, management};
+use conclave_xmpp::{BareJid, Session, management};
 use futures_util::future::join_all;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
@@ -107,7 +107,7 @@ impl Parking {
         here.take_if(|parked| parked.session.handle().is_ended()).into_iter().for_each(|parked| drop(parked.end()));
         let may_be_elsewhere = match &here {
             Some(parked) => parked.session.handle().is_mirrored(),
-            None => gone() == Unclaimed::Gone(None) && self.hub.service().has(Feature::SessionMoves),
+            None => gone() == Unclaimed::Gone(None),
         };
         if !may_be_elsewhere {
             return here.map(|parked| parked.at(place)).ok_or_else(gone);

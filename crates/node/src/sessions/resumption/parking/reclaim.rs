@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use conclave_cluster::journal::adoption::FormerCopy;
 use conclave_cluster::journal::fetch::Given;
-use conclave_xmpp::Feature;
 use tokio::time::{Instant, sleep};
 
 use super::Parking;
@@ -20,11 +19,6 @@ const AGAIN_AFTER: Duration = Duration::from_millis(100);
 impl Parking {
     /// Parks the session of the ended handle `former` here again, if the adopter lacks stanzas that its client may have.
     pub(crate) async fn reclaim(self: &Arc<Self>, former: &SessionHandle, copy: &FormerCopy) {
-        // An older adopter would give up even a session that its client uses.
-        if !self.hub.service().has(Feature::Adoption) {
-            return;
-        }
-
         let until = Instant::now() + RECLAIM_MAX;
         while self.try_reclaim(former, copy).await == Err(NotResumed::NotNow) && Instant::now() < until {
             sleep(AGAIN_AFTER).await;

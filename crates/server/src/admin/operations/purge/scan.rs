@@ -7,7 +7,7 @@ use std::time::Duration;
 use conclave_muc::archive::MessageSearch;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::Node;
-use conclave_xmpp::{BareJid, Feature, Stamp, Timestamp};
+use conclave_xmpp::{BareJid, Stamp, Timestamp};
 use tokio::time::Instant;
 
 use super::places::{Place, Places, Scope, exists};
@@ -41,7 +41,6 @@ pub(super) struct Scan<'a> {
 
 impl<'a> Scan<'a> {
     pub async fn begin(asked: SenderMessages, max: usize, node: &'a Node) -> Result<Scan<'a>, AdminError> {
-        node.cluster.meta().borrow().check_level(Feature::MessageCalls)?;
         let sender = parse_sender(&asked.account, node)?;
         let only = asked.room.map(|room| node.domains().room(&room)).transpose()?;
         let scope = Scope { only, since: start_of(&asked.since, asked.until.as_deref()) };
@@ -164,8 +163,6 @@ fn start_of(since: &str, until: Option<&str>) -> Option<Timestamp> {
 /// An account, or another server as `@example.net`. The address of a room is refused, because as a filter it would match everybody.
 pub(super) fn parse_sender(text: &str, node: &Node) -> Result<BareJid, AdminError> {
     let Some(server) = text.strip_prefix('@') else { return node.domains().account(text) };
-    // An older home would find nothing.
-    node.cluster.meta().borrow().check_level(Feature::SpamCleanup)?;
 
     let server = node.domains().domain(server)?;
     if !node.hub.service().domains.is_foreign(&server) {

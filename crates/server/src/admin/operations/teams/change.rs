@@ -9,7 +9,6 @@ use conclave_node::Node;
 use conclave_node::accounts::AccountError;
 use conclave_node::membership::MetaError;
 use conclave_node::sessions::hub::team_logins::HOMES_WAIT_MAX;
-use conclave_xmpp::Feature;
 use serde::{Deserialize, Serialize};
 
 use super::replies::GroupShown;
@@ -79,11 +78,7 @@ pub(crate) async fn confirmed_meta(node: &Node) -> Result<Arc<Meta>, AdminError>
     // Callers wait for each other, so without a leader the last would outlast its client.
     let confirmed = tokio::time::timeout(HOMES_WAIT_MAX, node.cluster.confirmed_meta()).await;
     let silent = "the cluster does not respond, and nothing was changed; make sure that a majority of the nodes is running";
-    let meta = confirmed.ok().flatten().ok_or_else(|| AdminError::unavailable(silent))?;
-
-    // An older leader or home could not decode the requests.
-    meta.check_level(Feature::Teams)?;
-    Ok(meta)
+    confirmed.ok().flatten().ok_or_else(|| AdminError::unavailable(silent))
 }
 
 /// `former` is the group as meta's leader has just confirmed it.

@@ -4,7 +4,6 @@ use conclave_cluster::erasure::{AS_ARCHIVE, HoldCause, Limit};
 use conclave_cluster::meta::ApiRight;
 use conclave_node::Node;
 use conclave_node::storage::erasure::{LISTED_LIMITS, Overdue};
-use conclave_xmpp::Feature;
 
 use super::{Kind, Selection, TrashLine, check_person, missing, silent};
 use crate::admin::operations::settings::SetSetting;
@@ -114,11 +113,6 @@ async fn undo(node: &Node, limit: Limit) -> Result<String, AdminError> {
 
 /// Makes all nodes erase by the present `value` of a limit.
 pub(in crate::admin::operations) async fn erase_now(node: &Node, limit: Limit, value: u64) -> Result<(), AdminError> {
-    // At a lower level, nothing waits.
-    if !node.cluster.meta().borrow().has(Feature::Trash) {
-        return Ok(());
-    }
-
     let mut released = node.erasure.release_everywhere(limit, value).await;
     if limit == Limit::ArchiveDays && follows_archive(node, Limit::FilesDays) {
         released = released.and(node.erasure.release_everywhere(Limit::FilesDays, value).await);

@@ -202,9 +202,6 @@ async fn page(node: &Node, after: Option<RoomId>, filter: Filter<'_>, wanted: us
 
 /// The rooms in the trash that had this address, the oldest first.
 pub(crate) async fn at(node: &Node, room: &BareJid) -> Result<Vec<Trashed>, AdminError> {
-    if !node.cluster.meta().borrow().has(Feature::Trash) {
-        return Ok(Vec::new());
-    }
     of_shard(node, node.hub.shard_of(room), 0, Filter { room: Some(room), ..Filter::ALL }, usize::MAX).await
 }
 
