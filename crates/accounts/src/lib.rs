@@ -19,6 +19,7 @@ pub mod files;
 mod full_name;
 mod inbound;
 mod lazy_roster;
+mod legacy;
 mod outbound;
 pub mod outbox;
 pub mod own;

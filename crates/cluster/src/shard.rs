@@ -8,6 +8,7 @@ mod holdings;
 pub mod idle_data;
 mod interner;
 mod invariants;
+mod legacy;
 pub mod map;
 pub mod packing;
 pub mod repeats;
@@ -30,9 +31,8 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use conclave_accounts::sessions::{BoundSessions, SessionChange};
-use conclave_muc::archive::{Archived, ArchivedMessage};
+use conclave_muc::archive::Archived;
 use conclave_muc::events::{Event, Transition};
-use conclave_muc::steps::counted;
 use conclave_muc::{Change, Directory, Effect, Entry, Origin, Room, SeatChange, Seats};
 use conclave_xmpp::{Attachment, BareJid, FullJid, Timestamp};
 
@@ -400,28 +400,6 @@ impl Shard {
                 self.apply_room(&jid, &entry, frame, applied);
             }
         }
-    }
-
-    /// Marks every room without a last-used time as used now. Rooms did not record that time before feature level 3.
-    fn begin_to_note_use(&mut self) {
-        for (jid, room) in counted(self.rooms.iter_mut()).filter(|(_, room)| room.lacks_time_of_use()) {
-            self.dirty.room(jid, room);
-            room.take_for_used(self.time);
-        }
-        self.may_lack_time_of_use = false;
-    }
-
-    /// Starts an archive for each room that was created before feature level 4. Returns the recent history of those rooms, to be
-    /// archived. The messages are in log order, as the archive requires.
-    fn begin_to_archive(&mut self) -> Vec<ArchivedMessage> {
-        let mut kept = Vec::new();
-        for (jid, room) in self.rooms.iter_mut().filter(|(_, room)| room.lacks_archive()) {
-            self.dirty.room(jid, room);
-            kept.extend(room.begin_archive());
-        }
-
-        kept.sort_by_key(|kept| kept.index);
-        kept
     }
 
     /// The rooms that have seats with this attachment.

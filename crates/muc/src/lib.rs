@@ -32,6 +32,7 @@ pub mod effect;
 pub mod events;
 mod features;
 mod lazy_queue;
+mod legacy;
 pub mod letter;
 pub mod listing;
 pub mod message_view;

@@ -24,11 +24,6 @@ const SENDER_AT: usize = 20;
 const SEAL_AT: usize = 26;
 const DIGITS: usize = 32;
 
-/// Whether `id` looks like a stanza id from before feature level 4: 16 or 24 hexadecimal digits.
-pub(crate) fn is_unsealed(id: &str) -> bool {
-    matches!(id.len(), 16 | 24) && id.bytes().all(|digit| digit.is_ascii_hexdigit())
-}
-
 impl RoomState {
     /// The stanza id for the message in `entry`. If `is_keyed` is false, the id is only the log index, without keyed hashes.
     /// `sender` is an occupant id, or `None` for the room itself.

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use conclave_xmpp::{BareJid, Element, Encoded, Jid, Photo, Presence, PresenceKind, Stanza, StanzaError, ns, stanza_text};
 
 use super::pep::{Access, Item, NodeConfig, publishing};
-use super::{presence, vcard};
-use crate::{AccountData, AccountIq, AccountStep, BoundSession, Decision, Payloads};
+use super::presence;
+use crate::{AccountData, AccountIq, AccountStep, BoundSession, Decision, Payloads, legacy};
 
 /// The id of an avatar is its SHA-1, in hexadecimal digits.
 const HASH_DIGITS: usize = 40;
@@ -106,7 +106,7 @@ pub(super) fn set(decision: &mut Decision, account: &BareJid, photo: Option<&Pho
 /// If `node` has the avatar's metadata, drops the photo that a vCard from before feature level 10 may have.
 pub(super) fn note_change(decision: &mut Decision, account: &BareJid, node: &str) {
     if node == ns::AVATAR_METADATA {
-        vcard::drop_photo(decision, account);
+        legacy::drop_photo(decision, account);
     }
 }
 

@@ -3,6 +3,7 @@
 use conclave_xmpp::{Condition, Element, Encoded, ErrorKind, Fragment, Iq, Photo, Stanza, StanzaError, ns, stanza_text};
 
 use super::{AccountFeature, avatar, bad_request, check_name};
+use crate::legacy::has_photo;
 use crate::query::AccountQuery;
 use crate::{AccountData, AccountIq, DataChange, Decision, Payloads, QueryOutcome};
 
@@ -59,21 +60,9 @@ fn read_photo(photo: &Element) -> Result<Option<Photo>, StanzaError> {
     Photo::read(photo).map_err(|cause| bad_request(cause.to_string()))
 }
 
-fn without_photo(vcard: &Element) -> Option<Fragment> {
+pub(crate) fn without_photo(vcard: &Element) -> Option<Fragment> {
     let rest = empty().with_children(vcard.children().filter(|part| !part.is("PHOTO", ns::VCARD)).cloned());
     (!rest.nodes().is_empty()).then(|| Fragment::of([&rest]))
-}
-
-fn has_photo(vcard: &Fragment) -> bool {
-    vcard.as_str().contains("<PHOTO>")
-}
-
-pub(super) fn drop_photo(decision: &mut Decision, account: &BareJid) {
-    if let Some(Ok(vcard)) =
-        decision.data(account).vcard.filter(has_photo).map(|vcard| stanza_text::element(vcard.as_str().as_bytes()))
-    {
-        decision.change(account, DataChange::VCard(without_photo(&vcard)));
-    }
 }
 
 impl AccountData {

@@ -8,6 +8,7 @@ use conclave_xmpp::{Condition, ErrorKind};
 
 use crate::change::Announcement;
 use crate::clock::ClockTime;
+use crate::legacy;
 use crate::recent::Keyed;
 use crate::refusal::Refusal;
 use crate::request::Context;
@@ -48,7 +49,7 @@ pub(crate) struct Original<'a> {
 pub(crate) fn find<'a>(existing: &'a RoomState, id: &str) -> Option<Original<'a>> {
     match existing.post_ids.get(&hash(existing, id)) {
         Some(known) => Some(Original { stanza_id: Some(known.stanza_id.as_str()) }),
-        None => existing.announced.iter().any(|known| known == id).then_some(Original { stanza_id: None }),
+        None => legacy::was_announced(existing, id).then_some(Original { stanza_id: None }),
     }
 }
 
@@ -71,10 +72,7 @@ pub(crate) fn retry_window(context: &Context) -> Range<ClockTime> {
 pub(crate) fn note(existing: &mut RoomState, announcement: &Announcement, stanza_id: &str) {
     let Some(id) = &announcement.id else { return };
     let Some(window) = &announcement.retry_window else {
-        existing.announced.enqueue_mut(id.clone());
-        if existing.announced.len() > IDS_MIN {
-            existing.announced.dequeue_mut();
-        }
+        legacy::note_announced(existing, id);
         return;
     };
 

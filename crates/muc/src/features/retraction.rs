@@ -16,6 +16,7 @@ use crate::change::{Change, Entry, Retracted, Retraction, Said, Slowed};
 use crate::effect::{Audience, Effect, GroupchatMessage, What};
 use crate::features::mention::Members;
 use crate::features::{admin, correction, history, mention, message};
+use crate::legacy;
 use crate::occupant::Occupant;
 use crate::planted::{self, Bug};
 use crate::refusal::Refusal;
@@ -23,7 +24,6 @@ use crate::render::occupant_id;
 use crate::request::{Context, RoomIq, RoomMessage, RoomRequest};
 use crate::role::Role;
 use crate::room::{Outcome, Room, RoomState};
-use crate::stanza_id;
 
 /// XEP-0425 §5: refuses a client's message that contains a moderation notice or a tombstone. Only the room may create those.
 pub(crate) fn check_not_forged(stanza: &MessageStanza) -> Result<(), Refusal> {
@@ -341,9 +341,7 @@ pub(super) fn check(iq: &RoomIq, retraction: &Retraction) -> Result<(), Refusal>
 
 /// Refuses an id that the room has not issued, unless the lookup has `found` its message.
 pub(super) fn check_found(existing: &RoomState, id: &str, found: &[Revision]) -> Result<(), Refusal> {
-    // Stanza ids from before feature level 4 cannot be verified. A room without a `created` time is older than that level, so it
-    // accepts any id in an old format.
-    let may_be_old = existing.created.is_none() && stanza_id::is_unsealed(id);
+    let may_be_old = legacy::may_be_unsealed_id(existing, id);
     if found.is_empty() && shown(existing, id).is_none() && !existing.has_sealed(id) && !may_be_old {
         return Err(Refusal::item_not_found("this room has no message with this id; use the stanza-id that the room assigned"));
     }

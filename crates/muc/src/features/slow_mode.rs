@@ -8,6 +8,7 @@ use crate::affiliation::Affiliation;
 use crate::change::Slowed;
 use crate::clock::ClockTime;
 use crate::config::{ConfigField, number_of};
+use crate::legacy;
 use crate::occupant::Occupant;
 use crate::recent::Keyed;
 use crate::refusal::Refusal;
@@ -20,9 +21,6 @@ const SECONDS_MAX: u32 = 86_400;
 /// How many senders a room tracks for each occupant that it may have, since those who have left still wait. Beyond that it forgets
 /// the earliest sender. If it refused new ones instead, guests could fill the list and silence the room.
 const SPEAKERS_PER_OCCUPANT: u32 = 2;
-
-/// How many senders a room tracks below feature level 18.
-const LEGACY_SPEAKERS_MAX: usize = 1000;
 
 pub(crate) const FIELD: ConfigField = ConfigField {
     var: "muc#roomconfig_slow_mode_duration",
@@ -62,8 +60,7 @@ pub(crate) fn check(sent: &RoomMessage, existing: &RoomState, occupant: &Occupan
         return Ok(None);
     }
 
-    let legacy = existing.legacy_speakers.iter().filter(|speaker| speaker.id == occupant.id).last();
-    let last = legacy.or_else(|| existing.speakers.get(&occupant.id).map(Arc::as_ref));
+    let last = legacy::speaker(existing, &occupant.id).or_else(|| existing.speakers.get(&occupant.id).map(Arc::as_ref));
     let wait = last.map_or(0, |last| last.spoke.plus(milliseconds(existing)).0.saturating_sub(context.clock.0));
     if wait > 0 {
         let left = wait.div_ceil(1000);
@@ -86,19 +83,12 @@ pub(crate) fn note(existing: &mut RoomState, id: Arc<str>, slowed: Slowed) {
     let has_waited = |earlier: &SlowedSender| earlier.spoke.plus(wait) <= slowed.spoke;
 
     let Some(speakers_max) = slowed.speakers_max else {
-        let speakers = &mut existing.legacy_speakers;
-        speakers.enqueue_mut(speaker);
-        while speakers.len() > LEGACY_SPEAKERS_MAX || speakers.peek().is_some_and(has_waited) {
-            speakers.dequeue_mut();
-        }
+        legacy::note_speaker(existing, speaker, has_waited);
         return;
     };
+    legacy::convert_speakers(existing);
 
     let speakers = &mut existing.speakers;
-    for earlier in &std::mem::take(&mut existing.legacy_speakers) {
-        speakers.push(earlier.clone());
-    }
-
     speakers.push(speaker);
     while speakers.size() > speakers_max as usize || speakers.oldest().is_some_and(|oldest| has_waited(oldest)) {
         speakers.remove_oldest();
