@@ -36,8 +36,6 @@ pub const ENABLE: &str = "<enable xmlns='urn:xmpp:sm:3' resume='true'/>";
 pub struct LoadClient {
     pub ear: Ear,
     pub mouth: OwnedWriteHalf,
-    /// With stream management: the messages that the client has.
-    counted: Option<usize>,
 }
 
 pub struct Ear {
@@ -65,7 +63,7 @@ impl LoadClient {
     pub fn over(tcp: TcpStream) -> Result<LoadClient> {
         tcp.set_nodelay(true)?;
         let (tcp, mouth) = tcp.into_split();
-        Ok(LoadClient { ear: Ear { tcp, received: Vec::with_capacity(READ_BYTES) }, mouth, counted: None })
+        Ok(LoadClient { ear: Ear { tcp, received: Vec::with_capacity(READ_BYTES) }, mouth })
     }
 
     /// Logs in and binds a resource.
@@ -94,20 +92,6 @@ impl LoadClient {
     /// Reads up to the answer to a ping.
     pub async fn ping(&mut self, to: &str) -> Result<()> {
         self.exchange(&format!("<iq type='get' id='all-read' to='{to}'><ping xmlns='urn:xmpp:ping'/></iq>"), "all-read").await
-    }
-
-    /// Enables resumption. From here on only messages may come, because the client counts nothing else.
-    pub async fn enable(&mut self) -> Result<()> {
-        self.exchange(ENABLE, " resume='true'").await?;
-        self.counted = Some(0);
-        Ok(())
-    }
-
-    /// Counts `messages` messages. Returns an acknowledgement if the server has requested one.
-    pub fn count(&mut self, messages: usize, is_asked: bool) -> Option<String> {
-        let has = self.counted.as_mut()?;
-        *has += messages;
-        is_asked.then(|| format!("<a xmlns='urn:xmpp:sm:3' h='{has}'/>"))
     }
 
     /// Ends the stream, and waits until the server has ended the session.

@@ -66,11 +66,11 @@ pub struct MeasuredNode {
 
 /// Where a Raft group is, from `conclave cluster status`.
 #[derive(Deserialize, PartialEq, Eq)]
-pub struct GroupPlacement {
+struct GroupPlacement {
     /// `None` for the meta group.
-    pub shard: Option<usize>,
-    pub leader: Option<usize>,
-    pub voters: Vec<usize>,
+    shard: Option<usize>,
+    leader: Option<usize>,
+    voters: Vec<usize>,
     learners: Vec<usize>,
 }
 
@@ -187,7 +187,7 @@ impl MeasuredCluster {
         Ok(())
     }
 
-    pub async fn placement(&self) -> Result<Vec<GroupPlacement>> {
+    async fn placement(&self) -> Result<Vec<GroupPlacement>> {
         #[derive(Deserialize)]
         struct Status {
             groups: Vec<GroupPlacement>,

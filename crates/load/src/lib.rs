@@ -7,7 +7,6 @@
 mod account_memory;
 mod accounts;
 mod backend;
-mod chat;
 mod client;
 mod cluster;
 mod columns;
@@ -25,10 +24,8 @@ mod growth;
 mod headline;
 mod heard;
 mod hidden;
-mod idle;
 mod import;
 mod late;
-mod latency;
 mod login_cost;
 mod login_storm;
 mod logins;
@@ -44,7 +41,6 @@ mod site;
 mod slot;
 mod spam;
 mod spectator;
-mod spread;
 mod teams;
 mod temporary_rooms;
 mod web;
@@ -77,9 +73,6 @@ struct Arguments {
     /// The number of rounds [default: 5; compare, features, logins and web 3, kills and freezes 30, drains 10, day, scale-out and site 1]
     #[arg(long, global = true, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..=1000))]
     rounds: Option<u16>,
-    /// Enable stream resumption (XEP-0198) for the clients of `idle` and `chat`, and of the first program in `against`
-    #[arg(long, global = true)]
-    resumable: bool,
 }
 
 #[derive(Subcommand)]
@@ -98,8 +91,6 @@ enum What {
     /// One of three distant nodes crashes or stops with thousands of sessions, once for each case. Fails unless all resume, see
     /// nobody leave, and hear their room again
     Sessions(sessions::Sessions),
-    /// The CPU time of the busiest node in clusters of 3, 5 and 9 nodes, which take turns under the same load
-    Spread(spread::Spread),
     /// The cost of operations at a typical and at a large scale
     Growth {
         /// Only these benchmarks, separated by commas [default: all]
@@ -157,23 +148,12 @@ enum What {
     Conversations,
     /// The cost of a ban list of 20,000 hashes, a ban in 100 rooms, and a purge of 1,000 messages, on three nodes behind a host
     Spam,
-    /// Memory per idle session
-    Idle,
     /// CPU time and memory of uploads, downloads and idle WebSockets, with TLS, on one node. Takes 700 MB in TMPDIR for each program
     Web {
         /// Also measure this program, built with the same profile
         #[arg(long, value_name = "FILE")]
         against: Option<PathBuf>,
     },
-    /// CPU time per delivery, 100 occupants, 10 senders with 4 messages in flight each: one node and three in turn
-    Chat,
-    /// Like `chat`, as a ratio to another program. Both keep running and take turns, so changes in machine speed cancel out
-    Against {
-        /// The other program, built with the same profile
-        other: PathBuf,
-    },
-    /// Latency, and CPU time per delivery, 100 occupants, 20 messages a second: one node and three in turn
-    Latency,
     /// The failover pause when a room's home node is killed: 60 occupants on three nodes, 200 messages a second
     Kills,
     /// Like `kills`, but the node is frozen by SIGSTOP
@@ -215,7 +195,6 @@ async fn measure(arguments: Arguments) -> Result<()> {
             What::Hidden(hidden) => hidden.measure(&clusters).await.map(drop),
             What::Late(late) => late.measure(&clusters).await,
             What::Sessions(sessions) => sessions.measure(&clusters).await,
-            What::Spread(spread) => spread.measure(&clusters, rounds(5)).await,
             What::Growth { only } => growth::measure(&clusters, &only).await,
             What::Features(features) => features.measure(&clusters, rounds(3)).await,
             What::Freezes => gap::measure(&clusters, Ending::Frozen, rounds(30)).await.map(drop),
@@ -235,13 +214,7 @@ async fn measure(arguments: Arguments) -> Result<()> {
             What::Search => search::measure(&clusters, rounds(5)).await,
             What::Conversations => conversations::measure(&clusters, rounds(5)).await,
             What::Spam => spam::measure(&clusters, rounds(5)).await,
-            What::Idle => idle::measure(&clusters, arguments.resumable).await,
             What::Web { against } => web::measure(&clusters, clusters.of_other(against)?, rounds(3)).await,
-            What::Chat => chat::measure(&clusters, arguments.resumable, rounds(5)).await,
-            What::Against { other } => {
-                chat::against([&clusters, &Clusters::new(Some(other), None)?], arguments.resumable, rounds(5)).await
-            }
-            What::Latency => latency::measure(&clusters, rounds(5)).await,
             What::Kills => gap::measure(&clusters, Ending::Killed, rounds(30)).await.map(drop),
             What::Drains => gap::measure(&clusters, Ending::Drained, rounds(10)).await.map(drop),
             What::Resumes { ending } => resumed::measure(&clusters, ending, rounds(10)).await,
