@@ -12,6 +12,7 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::time::timeout;
 
 use crate::Result;
+use crate::resumption::{ENABLE, Resumption};
 
 /// Accounts of `conclave dev`; clients take them in turn.
 pub const ACCOUNTS: [&str; 4] = ["user", "user2", "user3", "admin"];
@@ -31,8 +32,6 @@ const DIGITS: usize = 7;
 /// How the server asks for an acknowledgement (XEP-0198).
 pub const REQUEST: &str = "<r xmlns";
 
-pub const ENABLE: &str = "<enable xmlns='urn:xmpp:sm:3' resume='true'/>";
-
 pub struct LoadClient {
     pub ear: Ear,
     pub mouth: OwnedWriteHalf,
@@ -41,6 +40,8 @@ pub struct LoadClient {
 pub struct Ear {
     tcp: OwnedReadHalf,
     received: Vec<u8>,
+    /// `None` without stream management.
+    resumption: Option<Resumption>,
 }
 
 /// What the client recognises in the received bytes.
@@ -63,7 +64,7 @@ impl LoadClient {
     pub fn over(tcp: TcpStream) -> Result<LoadClient> {
         tcp.set_nodelay(true)?;
         let (tcp, mouth) = tcp.into_split();
-        Ok(LoadClient { ear: Ear { tcp, received: Vec::with_capacity(READ_BYTES) }, mouth })
+        Ok(LoadClient { ear: Ear { tcp, received: Vec::with_capacity(READ_BYTES), resumption: None }, mouth })
     }
 
     /// Logs in and binds a resource.
@@ -92,6 +93,32 @@ impl LoadClient {
     /// Reads up to the answer to a ping.
     pub async fn ping(&mut self, to: &str) -> Result<()> {
         self.exchange(&format!("<iq type='get' id='all-read' to='{to}'><ping xmlns='urn:xmpp:ping'/></iq>"), "all-read").await
+    }
+
+    /// Enables resumption. From here on the client counts all stanzas, also those that it skips.
+    pub async fn enable(&mut self) -> Result<()> {
+        let enabled = self.request(ENABLE, "<enabled").await?;
+        self.ear.resumption = Some(Resumption::new(between(&enabled, " id='", "'")?));
+        Ok(())
+    }
+
+    pub async fn acknowledge(&mut self) {
+        let Some(resumption) = &self.ear.resumption else { return };
+
+        // The next read notices a broken connection.
+        _ = self.mouth.write_all(resumption.acknowledgement().as_bytes()).await;
+    }
+
+    /// Closes the connection but not the stream, so that the session can resume.
+    pub fn disconnect(self) -> Result<Resumption> {
+        self.ear.resumption.ok_or_else(|| "the client has not enabled resumption".into())
+    }
+
+    /// Asks to resume a session, and returns the answer. Fails if that does not contain `mark`.
+    pub async fn resume(&mut self, resumption: &Resumption, mark: &str) -> Result<String> {
+        let answer = self.request(&resumption.resume_request(), mark).await?;
+        self.ear.resumption = Some(resumption.clone());
+        Ok(answer)
     }
 
     /// Ends the stream, and waits until the server has ended the session.
@@ -146,7 +173,7 @@ impl Ear {
             each(Mark::Left(&whole[start..whole.len().min(start + TOLD_BYTES)]));
         }
         memmem::find_iter(whole, REQUEST).for_each(|_| each(Mark::Request));
-        self.received.drain(..end);
+        self.consume(end);
     }
 
     /// Takes the next element, if all of it has come. Only counts tags, so no attribute may contain `>`.
@@ -163,13 +190,13 @@ impl Ear {
         });
         let Some(end) = end else { return Ok(None) };
         let element = std::str::from_utf8(&self.received[..=end])?.trim_start().to_owned();
-        self.received.drain(..=end);
+        self.consume(end + 1);
         Ok(Some(element))
     }
 
     pub async fn until(&mut self, what: &str) -> Result<()> {
         let end = self.find(what).await?;
-        self.received.drain(..end);
+        self.consume(end);
         Ok(())
     }
 
@@ -180,9 +207,17 @@ impl Ear {
             if memmem::find(&self.received[..end], b" type='error'").is_some() {
                 return Err(format!("the server sent an error: {}", String::from_utf8_lossy(&self.received)).into());
             }
-            self.received.drain(..end);
+            self.consume(end);
         }
         Ok(())
+    }
+
+    /// Discards the bytes before `end`, which must not split the name of a stanza's start tag.
+    fn consume(&mut self, end: usize) {
+        if let Some(resumption) = &mut self.resumption {
+            resumption.count_stanzas_in(&self.received[..end]);
+        }
+        self.received.drain(..end);
     }
 
     /// Reads until `what` has come, and returns the position of its end.

@@ -33,6 +33,7 @@ mod peers;
 mod processes;
 mod report;
 mod resumed;
+mod resumption;
 mod room;
 mod sasl;
 mod search;

@@ -6,14 +6,15 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use conclave_client::login;
-use conclave_xmpp::{FullJid, ns};
+use conclave_xmpp::FullJid;
 use tokio::io::AsyncWriteExt;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::Result;
-use crate::client::{ANSWER_MAX, ENABLE, LoadClient, REQUEST, between};
+use crate::client::{ANSWER_MAX, LoadClient, REQUEST, between};
+use crate::resumption::Resumption;
 use crate::sasl::Authenticator;
 
 /// The pause of a client that a node has turned away.
@@ -51,9 +52,6 @@ struct Request {
 struct Session {
     jid: FullJid,
     authenticator: Rc<Authenticator>,
-    token: String,
-    /// The stanzas received since `<enabled/>`.
-    handled: usize,
     requests: mpsc::UnboundedReceiver<Request>,
     log: Rc<RefCell<SpectatorLog>>,
 }
@@ -68,9 +66,9 @@ impl Spectator {
     ) -> Result<Spectator> {
         let (mut client, [.., bind]) = (authenticator.log_in(door, &jid).await?, login::steps(&jid, "password"));
         client.request(&bind.say, bind.mark).await?;
-        let token = between(&client.request(ENABLE, "<enabled").await?, " id='", "'")?.to_owned();
+        client.enable().await?;
         let ((sender, requests), log) = (mpsc::unbounded_channel(), Rc::default());
-        let mut session = Session { jid, authenticator, token, handled: 0, requests, log: Rc::clone(&log) };
+        let mut session = Session { jid, authenticator, requests, log: Rc::clone(&log) };
         spawn_local(async move {
             if let Err(error) = session.run(client, fallback).await {
                 session.log.borrow_mut().failure = Some(format!("{}: {error}", session.jid));
@@ -98,24 +96,24 @@ impl Spectator {
 }
 
 impl Session {
-    async fn run(&mut self, client: LoadClient, fallback: Option<SocketAddr>) -> Result<()> {
-        self.serve(client).await?;
+    async fn run(&mut self, mut client: LoadClient, fallback: Option<SocketAddr>) -> Result<()> {
+        self.serve(&mut client).await?;
+        let resumption = client.disconnect()?;
+
         if let Some(door) = fallback.filter(|_| !self.requests.is_closed()) {
-            let client = self.resume(door).await?;
-            self.serve(client).await?;
+            let mut client = self.resume(door, &resumption).await?;
+            self.serve(&mut client).await?;
         }
         Err("a running node closed the connection".into())
     }
 
     /// Returns when the connection breaks, or the handle is dropped.
-    async fn serve(&mut self, mut client: LoadClient) -> Result<()> {
+    async fn serve(&mut self, client: &mut LoadClient) -> Result<()> {
         let mut open: Option<Request> = None;
         loop {
             while let Some(element) = client.ear.take_element()? {
-                self.handled += usize::from(["<message", "<presence", "<iq"].iter().any(|tag| element.starts_with(tag)));
                 if element.starts_with(REQUEST) {
-                    // The next read notices a broken connection.
-                    _ = client.mouth.write_all(format!("<a xmlns='{}' h='{}'/>", ns::SM, self.handled).as_bytes()).await;
+                    client.acknowledge().await;
                 } else if let Some(request) = open.take_if(|request| element.contains(request.mark)) {
                     _ = request.answered.send(());
                 } else if let Ok(number) = between(&element, "<body>", " ") {
@@ -135,7 +133,7 @@ impl Session {
     }
 
     /// Retries a login that fails, but not a resumption.
-    async fn resume(&self, door: SocketAddr) -> Result<LoadClient> {
+    async fn resume(&self, door: SocketAddr, resumption: &Resumption) -> Result<LoadClient> {
         let began = Instant::now();
         let mut client = loop {
             match self.authenticator.log_in(door, &self.jid).await {
@@ -144,7 +142,7 @@ impl Session {
             }
             sleep(RETRY_AFTER).await;
         };
-        client.request(&format!("<resume xmlns='{}' previd='{}' h='{}'/>", ns::SM, self.token, self.handled), "<resumed").await?;
+        client.resume(resumption, "<resumed").await?;
         self.log.borrow_mut().resumed = Some(Instant::now());
         Ok(client)
     }

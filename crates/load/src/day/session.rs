@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::server::Server;
 use super::stream::Stream;
 use crate::Result;
-use crate::client::ENABLE;
+use crate::resumption::{ENABLE, Resumption};
 
 pub struct Session<'a> {
     pub jid: FullJid,
@@ -21,8 +21,7 @@ pub struct Session<'a> {
     /// Where `door` led when the stream was opened.
     address: SocketAddr,
     stream: Stream,
-    id: String,
-    received: usize,
+    resumption: Resumption,
     acknowledged: usize,
     /// Each message asks for an acknowledgement, which bounds this queue.
     unacknowledged: VecDeque<String>,
@@ -44,7 +43,7 @@ impl<'a> Session<'a> {
         stream.exchange(&bind.say, "iq").await?;
 
         let enabled = stream.exchange(ENABLE, "enabled").await?;
-        let id = enabled.attribute("id").ok_or("the server offers no resumption")?.to_owned();
+        let resumption = Resumption::new(enabled.attribute("id").ok_or("the server offers no resumption")?);
         let connected = Instant::now();
         Ok(Session {
             jid,
@@ -53,8 +52,7 @@ impl<'a> Session<'a> {
             door,
             address,
             stream,
-            id,
-            received: 0,
+            resumption,
             acknowledged: 0,
             unacknowledged: VecDeque::new(),
         })
@@ -93,7 +91,7 @@ impl<'a> Session<'a> {
         self.address = self.server.door(self.door);
         self.stream = Stream::authenticate(self.server, self.address, &self.jid).await?;
 
-        let request = format!("<resume xmlns='{}' previd='{}' h='{}'/>", ns::SM, self.id, self.received);
+        let request = self.resumption.resume_request();
         let resumed = self.stream.exchange(&request, "resumed").await?;
         self.connected = Instant::now();
 
@@ -116,13 +114,13 @@ impl<'a> Session<'a> {
     pub async fn next(&mut self) -> Result<Element> {
         let element = self.stream.next().await?;
         if element.namespace() == ns::CLIENT {
-            self.received += 1;
+            self.resumption.count_stanza();
         }
         Ok(element)
     }
 
     pub async fn acknowledge(&mut self) -> Result<()> {
-        self.write(&format!("<a xmlns='{}' h='{}'/>", ns::SM, self.received)).await
+        self.write(&self.resumption.acknowledgement()).await
     }
 
     /// Ignores the death of the node. The next read notices it, and the resumption resends what is missing.

@@ -14,7 +14,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::Result;
 use crate::accounts;
-use crate::client::{ANSWER_MAX, ENABLE, LoadClient, REQUEST, between, entering, message, of_owner};
+use crate::client::{ANSWER_MAX, LoadClient, REQUEST, entering, message, of_owner};
+use crate::resumption::Resumption;
 use crate::room::address;
 use crate::sasl::Authenticator;
 
@@ -67,9 +68,6 @@ struct Shared {
 struct Session {
     number: usize,
     room: String,
-    token: String,
-    /// The stanzas received since `<enabled/>`.
-    handled: usize,
     surroundings: Rc<Surroundings>,
     shared: Rc<Shared>,
 }
@@ -83,7 +81,7 @@ impl Device {
 
         let mut client = surroundings.authenticator.log_in(surroundings.door, &jid).await?;
         client.request(&bind.say, bind.mark).await?;
-        let enabled = client.request(ENABLE, "<enabled").await?;
+        client.enable().await?;
 
         let shared = Rc::new(Shared {
             jid,
@@ -92,11 +90,9 @@ impl Device {
             loss: OnceCell::new(),
             speak: Notify::new(),
         });
-        let mut session = Session {
+        let session = Session {
             number,
             room: address(&format!("room{account}")),
-            token: between(&enabled, " id='", "'")?.to_owned(),
-            handled: 0,
             surroundings: Rc::clone(surroundings),
             shared: Rc::clone(&shared),
         };
@@ -161,7 +157,7 @@ impl Shared {
 }
 
 impl Session {
-    async fn join(&mut self, client: &mut LoadClient) -> Result<()> {
+    async fn join(&self, client: &mut LoadClient) -> Result<()> {
         let seat = self.number % DEVICES_PER_ROOM;
         let presence = entering(&self.room, seat, 0);
         self.exchange(client, &presence, "<subject").await?;
@@ -173,12 +169,12 @@ impl Session {
         Ok(())
     }
 
-    /// Sends a stanza, and reads up to one that contains `mark`. Unlike [`LoadClient::exchange`], it counts what it skips.
-    async fn exchange(&mut self, client: &mut LoadClient, stanza: &str, mark: &str) -> Result<()> {
+    /// Sends a stanza, and reads up to one that contains `mark`. Unlike [`LoadClient::exchange`], it acknowledges on request.
+    async fn exchange(&self, client: &mut LoadClient, stanza: &str, mark: &str) -> Result<()> {
         client.mouth.write_all(stanza.as_bytes()).await?;
         loop {
             while let Some(element) = client.ear.take_element()? {
-                self.count(client, &element).await;
+                acknowledge_if_asked(client, &element).await;
                 if element.contains(" type='error'") {
                     return Err(format!("{} cannot join: {element}", self.shared.jid).into());
                 }
@@ -193,26 +189,27 @@ impl Session {
         }
     }
 
-    async fn run(&mut self, client: LoadClient) -> Result<()> {
-        self.serve(client).await?;
+    async fn run(&self, mut client: LoadClient) -> Result<()> {
+        self.serve(&mut client).await?;
+        let resumption = client.disconnect()?;
         self.surroundings.may_resume.subscribe().wait_for(|may_resume| *may_resume).await?;
 
-        let Some(client) = self.resume().await else { return Ok(()) };
+        let Some(mut client) = self.resume(&resumption).await else { return Ok(()) };
         self.shared.resumed.get_or_init(Instant::now);
 
-        let end = self.serve(client).await?;
+        let end = self.serve(&mut client).await?;
         self.shared.lose("were cut off by a running node", &end);
         Ok(())
     }
 
     /// Returns how the stream has ended. It never closes its own stream, because that would end the session.
-    async fn serve(&mut self, mut client: LoadClient) -> Result<String> {
+    async fn serve(&self, client: &mut LoadClient) -> Result<String> {
         loop {
             while let Some(element) = client.ear.take_element()? {
                 if element.starts_with("<stream:error") || element.starts_with("</stream:stream") {
                     return Ok(element);
                 }
-                self.count(&mut client, &element).await;
+                acknowledge_if_asked(client, &element).await;
                 self.judge(&element).await;
             }
 
@@ -226,20 +223,6 @@ impl Session {
                     client.mouth.write_all(message(&self.room, LINE).as_bytes()).await?;
                 }
             }
-        }
-    }
-
-    /// Counts a stanza, or answers a request for the count.
-    async fn count(&mut self, client: &mut LoadClient, element: &str) {
-        let is_stanza = ["<message", "<presence", "<iq"].iter().any(|tag| element.starts_with(tag));
-        self.handled += usize::from(is_stanza);
-
-        // The answer also shows a node that has sent a ping that the client is alive.
-        let is_ping = element.starts_with("<iq") && element.contains("<ping ");
-        if is_ping || element.starts_with(REQUEST) {
-            let answer = format!("<a xmlns='{}' h='{}'/>", ns::SM, self.handled);
-            // The next read notices a broken connection.
-            _ = client.mouth.write_all(answer.as_bytes()).await;
         }
     }
 
@@ -262,12 +245,12 @@ impl Session {
     }
 
     /// Tries the other nodes in turn until one answers. A refusal is final, as it is for real clients.
-    async fn resume(&self) -> Option<LoadClient> {
+    async fn resume(&self, resumption: &Resumption) -> Option<LoadClient> {
         let Surroundings { fallbacks, retries, .. } = &*self.surroundings;
         let mut turn = self.number;
         loop {
             let doors = fallbacks.get();
-            if let Ok(answered) = self.try_resume(doors[turn % doors.len()]).await {
+            if let Ok(answered) = self.try_resume(doors[turn % doors.len()], resumption).await {
                 return answered;
             }
 
@@ -278,17 +261,24 @@ impl Session {
     }
 
     /// Returns `None` if the node refuses the session.
-    async fn try_resume(&self, door: SocketAddr) -> Result<Option<LoadClient>> {
+    async fn try_resume(&self, door: SocketAddr, resumption: &Resumption) -> Result<Option<LoadClient>> {
         let mut client = self.surroundings.authenticator.log_in(door, &self.shared.jid).await?;
-        let resume = format!("<resume xmlns='{}' previd='{}' h='{}'/>", ns::SM, self.token, self.handled);
 
         // Both answers have this namespace. A stream error has not, and so is a reason to try again.
-        let answer = client.request(&resume, ns::SM).await?;
+        let answer = client.resume(resumption, ns::SM).await?;
         if answer.starts_with("<resumed") {
             return Ok(Some(client));
         }
 
         self.shared.lose("were refused", &answer);
         Ok(None)
+    }
+}
+
+async fn acknowledge_if_asked(client: &mut LoadClient, element: &str) {
+    // An acknowledgement also shows a node that has sent a ping that the client is alive.
+    let is_ping = element.starts_with("<iq") && element.contains("<ping ");
+    if is_ping || element.starts_with(REQUEST) {
+        client.acknowledge().await;
     }
 }
