@@ -33,6 +33,9 @@ const LONE_TURN: Duration = Duration::from_secs(10);
 /// As many rounds of PBKDF2 for a password as ejabberd makes.
 pub const SETTINGS: [(&str, &str); 1] = [("CONCLAVE_PASSWORD_ITERATIONS", "4096")];
 
+/// The other loads send no acknowledgements, so resumable sessions would fill their queues.
+const RESUMABLE_LOADS: [ComparedLoad; 3] = [ComparedLoad::Logins, ComparedLoad::Small, ComparedLoad::Busy];
+
 pub const SMALL_ROW: &str = "200 rooms of 5 at full speed: us a message";
 pub const BUSY_ROW: &str = "busy room of 100: us a delivery";
 
@@ -51,6 +54,9 @@ pub struct Compare {
     /// Measure only Conclave, on one node and on three
     #[arg(long, conflicts_with = "servers")]
     alone: bool,
+    /// Enable stream resumption (XEP-0198) for all clients. Implies --alone, and supports the loads logins, small and busy
+    #[arg(long, conflicts_with = "servers")]
+    resumable: bool,
     /// Also measure this other build of Conclave, on the same numbers of nodes
     #[arg(long, value_name = "FILE")]
     against: Option<PathBuf>,
@@ -102,6 +108,10 @@ struct Servers {
 
 impl Compare {
     pub async fn measure(self, clusters: &Clusters, rounds: usize) -> Result<Report> {
+        if self.resumable && self.only.iter().any(|load| !RESUMABLE_LOADS.contains(load)) {
+            return Err("--resumable supports only the loads logins, small and busy; remove the others from --only".into());
+        }
+
         let (columns, other) = (self.columns(), clusters.of_other(self.against.clone())?);
         let (other, mut ours, mut peers, mut etcd) = (other.as_ref().unwrap_or(clusters), Vec::new(), Vec::new(), Vec::new());
         for column in &columns {
@@ -125,7 +135,8 @@ impl Compare {
         println!("Conclave always archives; ejabberd and Prosody do so only in the columns with MAM.");
         ours.iter().zip(&columns).for_each(|(cluster, column)| println!("{column}: pids {}", cluster.processes()));
         print_heading(&columns);
-        let xmpp = ours.iter().map(Server::of).chain(peers.iter().map(Server::of_peer)).collect();
+        let xmpp =
+            ours.iter().map(|cluster| Server::of(cluster, self.resumable)).chain(peers.iter().map(Server::of_peer)).collect();
         let mut servers =
             Servers { columns, xmpp, etcd, rounds, turn: Duration::from_secs(self.seconds), report: Report::default() };
         for load in ComparedLoad::value_variants().iter().filter(|load| self.runs(**load)) {
@@ -136,12 +147,16 @@ impl Compare {
     }
 
     fn runs(&self, load: ComparedLoad) -> bool {
-        self.only.is_empty() || self.only.contains(&load)
+        match self.only.as_slice() {
+            [] if self.resumable => RESUMABLE_LOADS.contains(&load),
+            [] => true,
+            chosen => chosen.contains(&load),
+        }
     }
 
     fn columns(&self) -> Vec<Column> {
         let mut columns = match self.servers.as_slice() {
-            [] if self.alone => vec![Column::Conclave, Column::Conclave3],
+            [] if self.alone || self.resumable => vec![Column::Conclave, Column::Conclave3],
             [] => Column::value_variants().to_vec(),
             chosen => chosen.to_vec(),
         };
@@ -157,8 +172,8 @@ impl Compare {
 }
 
 impl Server {
-    fn of(cluster: &MeasuredCluster) -> Server {
-        Server { doors: cluster.doors(), processes: cluster.processes(), crowd: Crowd::default(), is_peer: false }
+    fn of(cluster: &MeasuredCluster, is_resumable: bool) -> Server {
+        Server { doors: cluster.doors(), processes: cluster.processes(), crowd: Crowd::new(is_resumable), is_peer: false }
     }
 
     fn of_peer(peer: &Peer) -> Server {

@@ -31,9 +31,15 @@ pub struct Crowd {
     /// The rooms that the first clients have joined, the same number in each.
     rooms: Vec<String>,
     occupants: usize,
+    /// Whether the clients enable resumption. Only [`Crowd::talk`] sends acknowledgements.
+    is_resumable: bool,
 }
 
 impl Crowd {
+    pub fn new(is_resumable: bool) -> Crowd {
+        Crowd { is_resumable, ..Crowd::default() }
+    }
+
     /// Registers an account for each of `clients` clients. Other servers are slow if one account has hundreds of sessions.
     pub async fn register(&mut self, door: SocketAddr, clients: usize) -> Result<()> {
         while self.accounts < clients {
@@ -48,10 +54,15 @@ impl Crowd {
         let numbers = self.clients.len()..clients;
         for number in numbers.clone() {
             let door = doors[number % doors.len()];
-            self.clients.push(match number < self.accounts {
+            let mut client = match number < self.accounts {
                 true => LoadClient::bind_as(door, &format!("u{number}"), number).await?,
                 false => LoadClient::bind(door, number).await?,
-            });
+            };
+
+            if self.is_resumable {
+                client.enable().await?;
+            }
+            self.clients.push(client);
         }
         Ok(numbers.len())
     }
@@ -99,11 +110,15 @@ impl Crowd {
                     client.mouth.write_all(lines.as_bytes()).await?;
                 }
                 (count, may_say) = (count + may_say, 0);
-                hear(&mut client.ear, |number| {
+                let is_asked = hear(&mut client.ear, |number| {
                     heard.set(heard.get() + 1);
                     may_say += usize::from(number as usize / OF_SENDER == own);
                 })
                 .await?;
+
+                if is_asked {
+                    client.acknowledge().await;
+                }
             }
         });
         let is_over = async {
@@ -161,15 +176,17 @@ impl Crowd {
     }
 }
 
-/// Reads once, and calls `each` with the number of each message.
-async fn hear(ear: &mut Ear, mut each: impl FnMut(u32)) -> Result<()> {
+/// Reads once, and calls `each` with the number of each message. Returns whether the server has asked for an acknowledgement.
+async fn hear(ear: &mut Ear, mut each: impl FnMut(u32)) -> Result<bool> {
     let (is_open, mut is_refused) = (ear.read().await?, false);
+    let mut is_asked = false;
     ear.marks(|mark| match mark {
         Mark::Message(number) => each(number),
         Mark::Refused(_) => is_refused = true,
-        Mark::Left(_) | Mark::Request => {}
+        Mark::Request => is_asked = true,
+        Mark::Left(_) => {}
     });
-    if is_open && !is_refused { Ok(()) } else { Err("the server rejected a message or closed a stream".into()) }
+    if is_open && !is_refused { Ok(is_asked) } else { Err("the server rejected a message or closed a stream".into()) }
 }
 
 async fn all_heard(heard: &Cell<usize>, wanted: impl Fn() -> usize) -> Result<usize> {
