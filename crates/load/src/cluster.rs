@@ -15,8 +15,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::Result;
 use crate::client::between;
+use crate::node::get;
 use crate::processes::Processes;
-use crate::site::nodes::get;
 
 /// How long all nodes together may take to serve.
 const START_MAX: Duration = Duration::from_secs(120);

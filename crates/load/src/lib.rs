@@ -29,6 +29,7 @@ mod late;
 mod login_cost;
 mod login_storm;
 mod logins;
+mod node;
 mod peers;
 mod processes;
 mod report;

@@ -7,8 +7,8 @@ use crate::client::{LoadClient, entering};
 use crate::cluster::{Clusters, MeasuredCluster};
 use crate::import::accounts::write_accounts;
 use crate::import::rooms::write_rooms;
+use crate::node::get_with;
 use crate::site::data::{BLOCK, affiliations, skip_received};
-use crate::site::nodes::get_with;
 use crate::{Result, accounts, room};
 
 /// The owner of all rooms.

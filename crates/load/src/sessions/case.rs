@@ -21,8 +21,9 @@ use crate::Result;
 use crate::accounts;
 use crate::client::{ANSWER_MAX, between};
 use crate::cluster::Clusters;
+use crate::node::get;
 use crate::sasl::{Authenticator, Mechanism};
-use crate::site::nodes::{ABSENT, NODES, PEERS, POLL_PAUSE, SiteCluster, get};
+use crate::site::nodes::{ABSENT, NODES, PEERS, POLL_PAUSE, SiteCluster};
 
 /// All timers have their defaults. The two limits are off because all clients come from one address.
 const SETTINGS: &str = "domain = 'localhost'

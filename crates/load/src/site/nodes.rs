@@ -10,13 +10,12 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::Result;
 use crate::client::ANSWER_MAX;
+use crate::node::get;
 use crate::processes::Processes;
 
 pub const NODES: [u16; 3] = [1, 2, 3];
@@ -304,19 +303,4 @@ impl SiteCluster {
         }
         Ok(printed)
     }
-}
-
-/// Returns the whole HTTP response, with its head.
-pub async fn get(address: SocketAddr, path: &str) -> Result<String> {
-    get_with(address, path, "").await
-}
-
-/// The same with further header `fields`. Each ends with a line break.
-pub async fn get_with(address: SocketAddr, path: &str, fields: &str) -> Result<String> {
-    let mut tcp = TcpStream::connect(address).await?;
-    tcp.write_all(format!("GET {path} HTTP/1.0\r\nHost: localhost\r\n{fields}\r\n").as_bytes()).await?;
-
-    let mut response = String::new();
-    timeout(ANSWER_MAX, tcp.read_to_string(&mut response)).await??;
-    Ok(response)
 }

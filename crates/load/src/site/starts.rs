@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::nodes::{ABSENT, NODES, POLL_PAUSE, SiteCluster, get};
+use super::nodes::{ABSENT, NODES, POLL_PAUSE, SiteCluster};
 use super::status::{DiskUsage, await_checkpoints};
 use super::table::{Figure, Table};
 use crate::Result;
+use crate::node::get;
 use crate::processes::Processes;
 
 /// What a node has used since its start.

@@ -7,10 +7,11 @@ use std::time::Duration;
 use serde::Deserialize;
 use tokio::time::{Instant, sleep};
 
-use super::nodes::{ABSENT, NODES, READY_MAX, SiteCluster, get};
+use super::nodes::{ABSENT, NODES, READY_MAX, SiteCluster};
 use super::table::{Figure, Table};
 use crate::Result;
 use crate::cluster::QUIET;
+use crate::node::get;
 
 /// The status and the metrics cost the measured nodes some CPU time, so they are read no more often than this.
 const STATUS_PAUSE: Duration = Duration::from_secs(1);
