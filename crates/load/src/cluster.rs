@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::Result;
 use crate::client::between;
-use crate::node::get;
+use crate::node::{admin_command, get, run_admin_command, terminate};
 use crate::processes::Processes;
 
 /// How long all nodes together may take to serve.
@@ -225,18 +225,12 @@ impl MeasuredCluster {
 
     /// The program with these arguments and the directory of the first node.
     pub fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(&self.program);
-        command.args(arguments).arg("--dir").arg(self.dir.path().join("node1")).stdin(Stdio::null()).kill_on_drop(true);
-        command
+        admin_command(&self.program, &self.dir.path().join("node1"), arguments)
     }
 
     /// Runs a command. Returns its output.
     pub async fn ask(&self, arguments: &[&str]) -> Result<Vec<u8>> {
-        let output = self.command(arguments).output().await?;
-        if !output.status.success() {
-            return Err(format!("conclave {}: {}", arguments.join(" "), String::from_utf8_lossy(&output.stderr)).into());
-        }
-        Ok(output.stdout)
+        run_admin_command(&self.program, &self.dir.path().join("node1"), arguments).await
     }
 
     pub fn signal(&self, node: usize, signal: Signal) -> Result<()> {
@@ -291,9 +285,7 @@ impl MeasuredCluster {
     }
 
     async fn stop(&mut self) -> Result<()> {
-        if let Some(pid) = self.dev.id().and_then(|pid| Pid::from_raw(pid as i32)) {
-            kill_process(pid, Signal::TERM)?;
-        }
+        terminate(&self.dev)?;
         if timeout(END_MAX, self.dev.wait()).await.is_err() {
             self.dev.kill().await?;
         }

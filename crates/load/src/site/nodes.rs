@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::process::{Child, Command};
@@ -15,7 +14,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::Result;
 use crate::client::ANSWER_MAX;
-use crate::node::get;
+use crate::node::{get, run_admin_command, terminate};
 use crate::processes::Processes;
 
 pub const NODES: [u16; 3] = [1, 2, 3];
@@ -279,9 +278,7 @@ impl SiteCluster {
     /// Sends SIGTERM, and waits for the exit.
     pub async fn stop(&mut self, node: u16) -> Result<()> {
         let Some(RunningNode { mut child, .. }) = self.running.remove(&node) else { return Ok(()) };
-        if let Some(pid) = child.id().and_then(|pid| Pid::from_raw(pid as i32)) {
-            kill_process(pid, Signal::TERM)?;
-        }
+        terminate(&child)?;
         timeout(ANSWER_MAX, child.wait()).await.map_err(|_| format!("node {node} does not exit on SIGTERM"))??;
         Ok(())
     }
@@ -293,14 +290,8 @@ impl SiteCluster {
 
     /// Runs a command at a node, with the program that the node runs. Returns its output.
     pub async fn ask(&self, node: u16, arguments: &[&str]) -> Result<String> {
-        let mut command = Command::new(self.running.get(&node).map_or(&self.program, |running| &running.program));
-        command.args(arguments).arg("--dir").arg(self.data(node));
-
-        let output = command.stdin(Stdio::null()).kill_on_drop(true).output().await?;
-        let printed = String::from_utf8(output.stdout)?;
-        if !output.status.success() {
-            return Err(format!("conclave {}: {printed}{}", arguments.join(" "), String::from_utf8_lossy(&output.stderr)).into());
-        }
-        Ok(printed)
+        let program = self.running.get(&node).map_or(&self.program, |running| &running.program);
+        let printed = run_admin_command(program, &self.data(node), arguments).await?;
+        Ok(String::from_utf8(printed)?)
     }
 }
