@@ -3,7 +3,7 @@
 use std::cell::{Cell, RefCell};
 
 use memchr::memmem::Finder;
-use memchr::{memchr, memchr2};
+use memchr::{memchr, memchr2, memchr3};
 
 use super::Words;
 
@@ -12,6 +12,10 @@ const FALLBACK: &str = "fallback:0";
 
 /// The start of the namespaces of corrections and retractions.
 const EDIT: &str = "urn:xmpp:message-";
+
+/// Letters and digits, the most common in stored messages first. The markup has the first ones, and the others follow English.
+/// The order affects only the speed.
+const BY_FREQUENCY: &[u8] = b"bodyxmlnsurpetaihcwfg0123456789vkjqz";
 
 /// Rejecting a record takes at most a quarter of the time of decoding and searching it.
 pub(super) const REJECTIONS_PER_SEARCH: usize = 4;
@@ -34,6 +38,8 @@ pub struct Sieve {
     markup: Option<Finder<'static>>,
     /// The pieces of the words, in lower case.
     pieces: Vec<Finder<'static>>,
+    /// The byte of the pieces that the fewest messages are expected to have.
+    rarest: Option<u8>,
     /// The content of the last record, in lower case. It is kept for its allocation.
     lowered: RefCell<Vec<u8>>,
     /// A search joins the texts around the quote of a reply.
@@ -46,9 +52,10 @@ impl Sieve {
     /// `None` if it would pass every record.
     pub fn new(party: Option<PartyName>, words: &Words) -> Option<Sieve> {
         let pieces = Vec::from_iter(words.pieces().map(finder));
+        let rarest = words.pieces().flat_map(str::bytes).max_by_key(|byte| rarity(*byte));
 
         let can_reject = party.is_some() || !pieces.is_empty();
-        can_reject.then(|| Sieve { party, pieces, ..Sieve::for_all() })
+        can_reject.then(|| Sieve { party, pieces, rarest, ..Sieve::for_all() })
     }
 
     /// Passes corrections and retractions.
@@ -61,6 +68,7 @@ impl Sieve {
             party: None,
             markup: None,
             pieces: Vec::new(),
+            rarest: None,
             lowered: RefCell::default(),
             fallback: finder(FALLBACK),
             rejected_records: Cell::new(0),
@@ -100,6 +108,11 @@ impl Sieve {
             return true;
         }
 
+        // Only the decoding of a link adds letters. Joining the texts around a quote does not.
+        if self.rarest.is_some_and(|rarest| memchr3(rarest, rarest.to_ascii_uppercase(), b'%', xml).is_none()) {
+            return false;
+        }
+
         // One pass clears the usual message, which has neither an encoded link nor a namespace.
         if memchr2(b'%', b':', xml).is_some() && (memchr(b'%', xml).is_some() || self.fallback.find(xml).is_some()) {
             return true;
@@ -110,6 +123,10 @@ impl Sieve {
         lowered.extend(xml.iter().map(u8::to_ascii_lowercase));
         self.pieces.iter().all(|piece| piece.find(&lowered).is_some())
     }
+}
+
+fn rarity(byte: u8) -> usize {
+    memchr(byte, BY_FREQUENCY).unwrap_or(usize::MAX)
 }
 
 fn finder(text: &str) -> Finder<'static> {
@@ -132,6 +149,13 @@ mod tests {
         assert!(passes("TEA r&d", "<body>R&amp;D Teapot</body>"));
         assert!(!passes("tea milk", "<body>tea</body>"));
         assert!(!passes("чай", "<body>tea</body>"));
+    }
+
+    #[test]
+    fn the_rarest_letter_may_be_a_capital_or_encoded_in_a_link() {
+        assert!(passes("zebra", "<body>Zebra</body>"));
+        assert!(passes("zebra", "<body>https://h/%7Aebra</body>"));
+        assert!(!passes("zebra", "<body>zero</body>"));
     }
 
     #[test]
