@@ -121,12 +121,13 @@ pub fn lasting(head: &[u8; HEAD_BYTES]) -> &[u8] {
     &head[LASTING_AT..]
 }
 
+/// Joins the fields first, because crc32fast uses vector instructions only for updates of 16 bytes or more.
 fn sum(head: &[u8; HEAD_BYTES], segment: u64, offset: u64) -> u32 {
-    let mut sum = crc32fast::Hasher::new();
-    sum.update(&segment.to_le_bytes());
-    sum.update(&offset.to_le_bytes());
-    sum.update(lasting(head));
-    sum.finalize()
+    let mut joined = [0; 16 + HEAD_BYTES - LASTING_AT];
+    joined[..8].copy_from_slice(&segment.to_le_bytes());
+    joined[8..16].copy_from_slice(&offset.to_le_bytes());
+    joined[16..].copy_from_slice(lasting(head));
+    crc32fast::hash(&joined)
 }
 
 #[inline]

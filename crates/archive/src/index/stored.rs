@@ -35,6 +35,9 @@ const HEADER_BYTES: usize = 104;
 const OWNER_BYTES: usize = 20;
 const ENTRY_BYTES: usize = 28;
 
+/// An entry without its checksum.
+const ENTRY_FIELDS_BYTES: usize = ENTRY_BYTES - 4;
+
 /// How many bytes of the index a query reads at once. This covers the rows for one page of results.
 const WINDOW_BYTES: usize = 4096;
 
@@ -335,8 +338,17 @@ fn push_row(bytes: &mut Vec<u8>, seed: u32, number: u64, fields: &[&[u8]]) {
 
 pub(super) fn row_sum(seed: u32, number: u64, row: &[u8]) -> u32 {
     let mut sum = crc32fast::Hasher::new_with_initial(seed);
-    sum.update(&number.to_le_bytes());
-    sum.update(row);
+
+    // A search verifies an entry for each record. Joined with its number, an entry is two whole blocks of the vector code.
+    if row.len() == ENTRY_FIELDS_BYTES {
+        let mut joined = [0; 8 + ENTRY_FIELDS_BYTES];
+        joined[..8].copy_from_slice(&number.to_le_bytes());
+        joined[8..].copy_from_slice(row);
+        sum.update(&joined);
+    } else {
+        sum.update(&number.to_le_bytes());
+        sum.update(row);
+    }
     sum.finalize()
 }
 
