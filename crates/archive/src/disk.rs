@@ -93,11 +93,18 @@ impl File {
 
     /// Reads `length` bytes, or fewer at the end of the file.
     pub fn read(&self, offset: u64, length: usize) -> io::Result<Vec<u8>> {
+        let mut bytes = vec![0; length];
+        let read = self.read_into(offset, &mut bytes)?;
+        bytes.truncate(read);
+        Ok(bytes)
+    }
+
+    /// Fills `bytes`, or only its start at the end of the file. Returns the number of bytes read.
+    pub fn read_into(&self, offset: u64, bytes: &mut [u8]) -> io::Result<usize> {
         READS.set(READS.get() + 1);
 
-        let mut bytes = vec![0; length];
         let mut read = 0;
-        while read < length {
+        while read < bytes.len() {
             match self.file.read_at(&mut bytes[read..], offset + read as u64) {
                 Ok(0) => break,
                 Ok(more) => read += more,
@@ -105,8 +112,7 @@ impl File {
                 Err(error) => return Err(Damage::failed("read", &self.path, offset)(error)),
             }
         }
-        bytes.truncate(read);
-        Ok(bytes)
+        Ok(read)
     }
 }
 

@@ -155,13 +155,15 @@ impl ArchiveSegment {
     pub fn select(&self, query: &RecordQuery, max: usize) -> io::Result<Selected> {
         self.with_run(query.owner, |run| {
             let mut places = places_within(run, query)?;
+            let mut selected = Selected { entries: Vec::new(), run: run.length() };
+
             if query.party.is_none() {
                 let count = places.len().min(max) as u32;
                 let start = if query.backwards { places.end - count } else { places.start };
                 run.read_ahead(start..start + count)?;
+                selected.entries.reserve(count as usize);
             }
 
-            let mut selected = Selected { entries: Vec::new(), run: run.length() };
             while selected.entries.len() < max
                 && let Some(at) = run.take_next(&mut places, query.party, query.backwards)?
             {
@@ -224,11 +226,17 @@ impl ArchiveSegment {
         mut visit: impl FnMut(RecordRef) -> ControlFlow<()>,
     ) -> io::Result<ControlFlow<()>> {
         let file = File::open(&self.path)?;
+        let mut buffer = Vec::new();
 
         for neighbours in entries.chunk_by(are_neighbours) {
             let (one_end, other_end) = (neighbours[0].offset, neighbours[neighbours.len() - 1].offset);
             let first = one_end.min(other_end);
-            let bytes = file.read(u64::from(first), one_end.abs_diff(other_end) as usize + HEAD_BYTES + FIRST_READ_BYTES)?;
+            let length = one_end.abs_diff(other_end) as usize + HEAD_BYTES + FIRST_READ_BYTES;
+
+            // The buffer never shrinks, so that no byte of it is zeroed twice.
+            buffer.resize(length.max(buffer.len()), 0);
+            let read = file.read_into(u64::from(first), &mut buffer[..length])?;
+            let bytes = &buffer[..read];
 
             for entry in neighbours {
                 let start = bytes.get(entry.offset.wrapping_sub(first) as usize..).unwrap_or_default();
