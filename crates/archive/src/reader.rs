@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 
 use crate::damage::Damage;
 use crate::disk::read_readable;
+use crate::imported::IMPORTED;
 use crate::shared::{SegmentsSnapshot, SharedArchive, reading};
 use crate::{Record, RecordPage, RecordQuery, SegmentInfo, names, page};
 
@@ -28,7 +29,14 @@ impl ArchiveReader {
     /// Like [`page`](Self::page), but it copies only the records whose bodies pass `keep`, and may end early. It always has the
     /// record at which it has ended. `keep` runs under a lock, so it must not read the archive.
     pub fn sifted_page(&self, query: &RecordQuery, keep: impl Fn(&[u8]) -> bool) -> Result<RecordPage, Damage> {
-        self.read(|view| page::page(&self.shared, view, query, SIFTED_BYTES_MAX, &keep))
+        let page = self.read(|view| page::page(&self.shared, view, query, SIFTED_BYTES_MAX, &keep))?;
+
+        // The client's next query names this record by its id, and a search ends far from where it began.
+        let end = if query.backwards { page.records.first() } else { page.records.last() };
+        if let Some(end) = end.filter(|end| !page.complete && end.part >= IMPORTED) {
+            self.shared.last_found.store(end.index, Ordering::Relaxed);
+        }
+        Ok(page)
     }
 
     pub fn get(&self, owner: u64, index: u64, part: u32) -> Result<Option<Record>, Damage> {

@@ -23,7 +23,7 @@ pub struct SharedArchive {
     pub missing: RwLock<Option<Arc<Missing>>>,
     pub floor: AtomicU64,
     pub uncompared: AtomicU64,
-    /// The log index of the record at which the last search for an imported one ended.
+    /// The log index of the record at which the last search among imported ones ended, by key or with a sieve.
     pub last_found: AtomicU64,
 }
 

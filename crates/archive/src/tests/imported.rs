@@ -123,3 +123,25 @@ fn a_search_begins_near_the_last_find_and_visits_each_record_once() {
     reader.find_imported(&[2], &parts, note).unwrap();
     assert_eq!(visited, [&nearby[..], &distant].concat());
 }
+
+#[test]
+fn a_search_begins_where_a_sifted_page_has_ended() {
+    let end = 3 * u64::from(NEAR_RECORDS);
+    let dir = temp_dir();
+    let mut archive = Archive::open_with(dir.path(), SEGMENT_FRACTION * 1024 * 1024).unwrap();
+    archive.append_all(&Vec::from_iter((1..=2 * end).map(imported))).unwrap();
+    archive.sync().unwrap();
+
+    let reader = archive.reader();
+    let query = RecordQuery { owner: 2, max: end as usize, ..RecordQuery::default() };
+    reader.sifted_page(&query, |_| false).unwrap();
+
+    let parts = [1, end].iter().map(|index| imported_part(&index.to_string())).collect();
+    let mut visited = Vec::new();
+    let note = |record: &Record| {
+        visited.push(record.index);
+        false
+    };
+    reader.find_imported(&[2], &parts, note).unwrap();
+    assert_eq!(visited, [end, 1]);
+}
