@@ -90,6 +90,32 @@ fn a_purge_spends_no_step_on_rooms_without_messages_of_its_period() {
 }
 
 #[test]
+fn a_purge_finds_each_room_with_a_match_among_those_without() {
+    let api = Api::start();
+    let token = api.token("cleaner", "rooms,archive");
+    let mut spammer = uploader(&api.node);
+
+    let mut spammed = Vec::new();
+    for number in 10..46_u32 {
+        let room = format!("r{number}");
+        let body = json!({"name": room}).to_string();
+        assert_eq!(api.ask("POST /v1/rooms", &[&token, JSON], body.as_bytes()).status, 201);
+
+        if number.is_multiple_of(3) {
+            spammer.enter(&room, "Spammer");
+            spammer.say(&room, "spam");
+            spammed.push(json!(format!("{room}@conference.localhost")));
+        } else {
+            api.node.admin().run(&format!("room say {room} welcome")).success();
+        }
+    }
+
+    let found = pages(&api, &token, &format!("GET {MESSAGES}"), "messages");
+    assert!(found.len() > 1, "{found:?}");
+    assert_eq!(Vec::from_iter(found.iter().flatten().map(|row| row["room"].clone())), spammed);
+}
+
+#[test]
 fn a_purge_displaces_no_message_from_a_full_archive() {
     let api = Api::start();
     let run = |words: &str| api.node.admin().run(words).success();

@@ -117,6 +117,11 @@ impl<'a> Places<'a> {
         Ok(self.queue.front().cloned())
     }
 
+    /// The present place and those that follow, as far as they are listed.
+    pub fn listed(&self) -> Vec<Place> {
+        self.queue.iter().cloned().collect()
+    }
+
     pub fn advance(&mut self) {
         self.queue.pop_front();
     }

@@ -8,7 +8,8 @@ use conclave_muc::archive::MessageSearch;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::Node;
 use conclave_xmpp::{BareJid, Stamp, Timestamp};
-use tokio::time::Instant;
+use futures_util::{StreamExt, stream};
+use tokio::time::{Instant, timeout_at};
 
 use super::places::{Place, Places, Scope, exists};
 use super::{PurgeFailure, SenderMessages, StepEnd};
@@ -23,6 +24,10 @@ const PAGES_MAX: u32 = 20;
 
 /// A step begins no further work after this time, so that it ends before its caller's timeout.
 const STEP_MAX: Duration = Duration::from_secs(5);
+
+/// How many rooms are probed for a match at once. Their requests then share the wake-ups of the node's threads, which cost more
+/// than a search without a match. A node runs no more archive queries at once.
+const PROBES_ABREAST: usize = 8;
 
 pub(super) struct Scan<'a> {
     node: &'a Node,
@@ -138,6 +143,11 @@ impl<'a> Scan<'a> {
         }
 
         match found {
+            // The next rooms probably have no match either.
+            Ok(page) if is_empty_end(&page) => {
+                self.advance(place, None);
+                self.skip_rooms_without_match().await;
+            }
             Ok(mut page) => {
                 self.search.max = self.search.max.saturating_sub(page.messages.len());
                 page.messages.reverse();
@@ -152,6 +162,30 @@ impl<'a> Scan<'a> {
         }
         Ok(())
     }
+
+    /// Stops at a room that may have a match, or whose search fails. The step then reads that room like any other.
+    async fn skip_rooms_without_match(&mut self) {
+        let node = self.node;
+        let search = MessageSearch { max: 1, ..self.search.clone() };
+        let places = self.places.listed().into_iter().take(self.pages_left as usize);
+        let mut probes = stream::iter(places).map(|place| without_match(place, &search, node)).buffered(PROBES_ABREAST);
+
+        while let Ok(Some(Some(place))) = timeout_at(self.deadline, probes.next()).await {
+            self.pages_left -= 1;
+            self.advance(&place, None);
+        }
+    }
+}
+
+/// Returns `place` if it certainly has no match.
+async fn without_match(place: Place, search: &MessageSearch, node: &Node) -> Option<Place> {
+    let request = place.ask(ServiceRequest::Search(Box::new(search.clone())));
+    let found = search_room(node, &place.room, search, &request).await;
+    matches!(found, Ok(Ok(page)) if is_empty_end(&page)).then_some(place)
+}
+
+fn is_empty_end(page: &MessagePage) -> bool {
+    page.messages.is_empty() && page.next.is_none()
 }
 
 /// `None` for a malformed period. The scan then visits idle rooms too, so that their refusals name the fault.
