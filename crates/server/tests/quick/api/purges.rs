@@ -50,7 +50,7 @@ fn a_purge_takes_only_the_messages_of_its_sender_and_period_in_bounded_steps() {
 
     let list = |filter: &str| pages(&api, &token, &format!("GET {MESSAGES}{filter}"), "messages");
     let found = list("");
-    assert!(found[0].is_empty() && found.concat().len() == 23, "{found:?}");
+    assert_eq!(found[0].len(), 23, "the rooms without a match take no step: {found:?}");
     assert_eq!(list("&room=r32").concat()[0]["message"]["body"], "spam 0");
     assert!(list("&until=2021-01-01T00:00:00Z").concat().is_empty());
     assert_eq!(run("room purge --sender user --since 2999-01-01T00:00:00Z --yes").success(), "retracted 0 messages\n");

@@ -17,8 +17,9 @@ use crate::admin::operations::in_time;
 use crate::admin::room_actions::NotDone;
 use crate::admin::rooms::Rooms;
 
-/// How many rooms one step lists, roughly.
-const LISTED_MAX: usize = 20;
+/// How many rooms one step lists, roughly. A list asks every home, which may scan all its rooms, and a step skips most of those
+/// that it gets.
+const LISTED_MAX: usize = 200;
 
 /// No address of a room begins like this.
 const TRASH_PREFIX: &str = "trash:";

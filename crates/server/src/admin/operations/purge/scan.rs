@@ -19,7 +19,8 @@ use crate::admin::room_actions::NotDone;
 use crate::admin::rooms::Rooms as _;
 use crate::admin::{AdminError, Reason};
 
-/// The maximum number of pages that one step reads. A home scans up to 10,000 messages for each.
+/// The maximum number of pages that one step reads. A home scans up to 10,000 messages for each. Probes do not count: the
+/// number of listed rooms and [`STEP_MAX`] bound them.
 const PAGES_MAX: u32 = 20;
 
 /// A step begins no further work after this time, so that it ends before its caller's timeout.
@@ -167,11 +168,10 @@ impl<'a> Scan<'a> {
     async fn skip_rooms_without_match(&mut self) {
         let node = self.node;
         let search = MessageSearch { max: 1, ..self.search.clone() };
-        let places = self.places.listed().into_iter().take(self.pages_left as usize);
+        let places = self.places.listed();
         let mut probes = stream::iter(places).map(|place| without_match(place, &search, node)).buffered(PROBES_ABREAST);
 
         while let Ok(Some(Some(place))) = timeout_at(self.deadline, probes.next()).await {
-            self.pages_left -= 1;
             self.advance(&place, None);
         }
     }
