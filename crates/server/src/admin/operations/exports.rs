@@ -6,8 +6,9 @@ use std::time::Duration;
 use conclave_accounts::features::export::ExportCursor;
 use conclave_cluster::delivery::request::Search;
 use conclave_xmpp::Feature;
+use futures_util::StreamExt;
 use futures_util::future::{try_join, try_join_all};
-use futures_util::{StreamExt, stream};
+use futures_util::stream::FuturesOrdered;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
 
@@ -21,8 +22,11 @@ use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, Exporte
 /// The maximum number of names in a request. So many of the longest addresses fit into one.
 pub const EXPORT_NAMES_MAX: usize = 40;
 
-/// How many accounts or rooms are read at once. The pages of a full account have some megabytes.
-const ABREAST: usize = 4;
+/// How many accounts or rooms are read at once while their size is unknown. The pages of a full account have some megabytes.
+const FIRST_WAVE_NAMES: usize = 4;
+
+/// The same once they have turned out small. Reads that begin together share wake-ups, and those of one shard a read barrier.
+const WAVE_NAMES_MAX: usize = 16;
 
 /// The maximum size of the pages in one response. JSON can double it.
 const PAGES_BYTES_MAX: usize = 6 * 1024 * 1024;
@@ -77,18 +81,47 @@ impl Operation for ExportMany {
         }
 
         let kind = self.kind;
-        let mut read = stream::iter(self.names).map(|name| first_pages(kind, name, context)).buffered(ABREAST);
-
-        let (mut all, mut bytes) = (Vec::new(), 0);
+        let mut names = self.names.into_iter();
         let deadline = Instant::now() + READ_MAX;
-        while let Ok(Some(pages)) = timeout_at(deadline, read.next()).await {
-            bytes += pages.iter().map(|page| page.xml.len()).sum::<usize>();
-            if bytes > PAGES_BYTES_MAX || pages.is_empty() {
+
+        let mut wave = FuturesOrdered::new();
+        let mut size = ResponseSize::default();
+        let mut all = Vec::new();
+        loop {
+            if wave.is_empty() {
+                for name in names.by_ref().take(size.next_wave()) {
+                    wave.push_back(first_pages(kind, name, context));
+                }
+            }
+
+            let Ok(Some(pages)) = timeout_at(deadline, wave.next()).await else { break };
+            size.add(pages.iter().map(|page| page.xml.len()).sum());
+            if size.bytes > PAGES_BYTES_MAX || pages.is_empty() {
                 break;
             }
             all.push(pages);
         }
         Ok(FirstPages { pages: all })
+    }
+}
+
+#[derive(Default)]
+struct ResponseSize {
+    bytes: usize,
+    /// The most bytes of one account or room.
+    largest_bytes: usize,
+}
+
+impl ResponseSize {
+    fn add(&mut self, bytes: usize) {
+        self.bytes += bytes;
+        self.largest_bytes = self.largest_bytes.max(bytes);
+    }
+
+    /// How many names to read next. Those that do not fit into the response are read in vain.
+    fn next_wave(&self) -> usize {
+        let fitting = PAGES_BYTES_MAX.saturating_sub(self.bytes).checked_div(self.largest_bytes);
+        fitting.map_or(FIRST_WAVE_NAMES, |fitting| fitting.clamp(1, WAVE_NAMES_MAX))
     }
 }
 
@@ -141,5 +174,21 @@ impl Query for FindJoinRequests {
 
         let found = in_time(context.rooms().search(Search::WithJoinRequests)).await?;
         Ok(page(found.into_iter().map(|found| RoomWithRequests { room: found.jid }), self.after.as_deref()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_wave_has_no_more_names_than_probably_fit_but_at_least_one() {
+        let mut size = ResponseSize::default();
+        assert_eq!(size.next_wave(), FIRST_WAVE_NAMES);
+
+        for (bytes, names) in [(1000, WAVE_NAMES_MAX), (PAGES_BYTES_MAX / 4, 2), (1000, 2), (PAGES_BYTES_MAX / 2, 1)] {
+            size.add(bytes);
+            assert_eq!(size.next_wave(), names, "{bytes}");
+        }
     }
 }
