@@ -19,8 +19,8 @@ use super::room_moves::ExportRoom;
 use crate::admin::pages::{page, row};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, Exported, Operation, Page, Query};
 
-/// The maximum number of names in a request. So many of the longest addresses fit into one.
-pub const EXPORT_NAMES_MAX: usize = 40;
+/// The maximum number of names in a request. The first pages of so many usual accounts or rooms fit into one response.
+pub const EXPORT_NAMES_MAX: usize = 200;
 
 /// How many accounts or rooms are read at once while their size is unknown. The pages of a full account have some megabytes.
 const FIRST_WAVE_NAMES: usize = 4;

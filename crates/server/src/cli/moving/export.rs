@@ -12,7 +12,7 @@ use indicatif::ProgressBar;
 use super::folder::{self, ACCOUNTS, NewFile, check_unused};
 use super::report::{Fate, Kind, Remark, Report};
 use super::room_file::RoomWriter;
-use super::{Failure, ask, in_parallel, progress};
+use super::{Failure, WORKERS, ask, in_parallel, progress};
 use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::account_moves::ExportAccount;
 use crate::admin::operations::accounts::{UserExport, UserList};
@@ -21,7 +21,7 @@ use crate::admin::operations::room_moves::ExportRoom;
 use crate::admin::operations::rooms::RoomList;
 use crate::admin::operations::suspensions::UserLines;
 use crate::admin::operations::teams::GroupList;
-use crate::admin::{Exported, SocketRequest};
+use crate::admin::{Exported, LINE_BYTES_MAX, SocketRequest};
 use crate::args::WhichNode;
 use crate::cli::bulk::NodeDisk;
 use crate::cli::{ban, listing};
@@ -30,6 +30,15 @@ const HELP: &str = "The files hold password keys and private messages. Rooms and
 export is not a snapshot; `conclave backup create` makes one.";
 
 const WITHOUT_MESSAGES: &str = "personal archives and offline messages, because of --no-personal-archives";
+
+/// A small site gets requests of this many names, so that all workers take part.
+const REQUEST_NAMES_MIN: usize = 40;
+
+/// Requests grow only while each worker still gets this many. So the workers end at about the same time.
+const REQUESTS_PER_WORKER: usize = 10;
+
+/// More than the bytes of a request without its names.
+const REQUEST_FRAME_BYTES: usize = 256;
 
 #[derive(Args, Debug)]
 #[command(after_help = HELP)]
@@ -141,7 +150,7 @@ fn export_each(
     write: impl Fn(&str, Pages<'_>) -> Result<(), CliError> + Sync,
 ) -> Result<(), CliError> {
     let node = &asked.node;
-    in_parallel(names.chunks(EXPORT_NAMES_MAX), |mut names| {
+    in_parallel(names.chunks(names_per_request(names)), |mut names| {
         while !names.is_empty() {
             let FirstPages { mut pages } = obtain(node, &ExportMany { kind, names: names.to_vec() })?;
             if pages.is_empty() {
@@ -153,10 +162,20 @@ fn export_each(
                 write(name, Pages { node, first: first.into_iter() })?;
                 bar.inc(1);
             }
+
+            folder::sync(&asked.folder)?;
             names = rest;
         }
-        folder::sync(&asked.folder)
+        Ok(())
     })
+}
+
+fn names_per_request(names: &[String]) -> usize {
+    let wanted = (names.len() / (WORKERS * REQUESTS_PER_WORKER)).clamp(REQUEST_NAMES_MIN, EXPORT_NAMES_MAX);
+
+    // JSON can double a name, and adds two quotes and a comma.
+    let name_bytes_max = 2 * names.iter().map(String::len).max().unwrap_or(0) + 3;
+    wanted.min((LINE_BYTES_MAX - REQUEST_FRAME_BYTES) / name_bytes_max)
 }
 
 fn export_accounts(asked: &ExportArgs, disk: &NodeDisk, report: &Report) -> Result<(), CliError> {
@@ -237,4 +256,22 @@ fn export_room(asked: &ExportArgs, disk: &NodeDisk, room: &str, mut pages: Pages
 pub(super) fn read_page(node: &WhichNode, room: &BareJid, page: Option<String>) -> Result<ArchivePage, Failure> {
     let Exported { xml, next } = ask(node, &ExportRoom { room: room.to_string(), page })?;
     Ok(ArchivePage { results: stanza_text::elements(xml.as_bytes()).map_err(|fault| fault.0)?, next })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn requests_grow_with_the_site_as_far_as_they_fit_into_a_line() {
+        let short = |count: usize| names_per_request(&vec!["ann@localhost".to_owned(); count]);
+        assert_eq!([0, 100, 4000, 100_000].map(short), [REQUEST_NAMES_MIN, REQUEST_NAMES_MIN, 100, EXPORT_NAMES_MAX]);
+
+        let mut names = vec!["\\".repeat(2047); 100];
+        names.truncate(names_per_request(&names));
+        assert!(!names.is_empty());
+
+        let request = ExportMany { kind: ExportKind::Accounts { for_ejabberd: false }, names };
+        assert!(request.encode().unwrap().len() < LINE_BYTES_MAX);
+    }
 }
