@@ -3,11 +3,14 @@
 
 mod leftovers;
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufWriter, ErrorKind, Read, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
 
+use conclave_node::locks::Locked;
 use conclave_node::storage::space::reserve_bytes_in;
 use rustix::fs::{fstatvfs, statvfs};
 use tempfile::NamedTempFile;
@@ -26,6 +29,8 @@ const RESERVES_LEFT: u64 = 2;
 #[derive(Clone, Default)]
 pub(super) struct NodeDisk {
     dir: Option<PathBuf>,
+    /// The folders that were found on this disk, with the bytes that must stay free. Each can get thousands of files.
+    kept_bytes_by_folder: Arc<Mutex<BTreeMap<PathBuf, u64>>>,
 }
 
 /// The space for a file.
@@ -53,12 +58,12 @@ pub(super) struct PartFile {
 
 impl NodeDisk {
     pub fn of(node: &WhichNode) -> Result<NodeDisk, CliError> {
-        Ok(NodeDisk { dir: Some(node.directory()?) })
+        Ok(NodeDisk { dir: Some(node.directory()?), ..NodeDisk::default() })
     }
 
     /// For a command that needs no node, and so does not name one.
     pub fn usual() -> NodeDisk {
-        NodeDisk { dir: WhichNode::default().directory().ok() }
+        NodeDisk { dir: WhichNode::default().directory().ok(), ..NodeDisk::default() }
     }
 
     /// Measures the disk of a file or folder. `None` for a pipe, a device, or a file system that reports no size.
@@ -80,7 +85,19 @@ impl NodeDisk {
     /// `place` is the file or folder that the bytes of `inner` fill.
     pub fn meter<T>(&self, inner: T, place: File) -> Metered<T> {
         let kept_bytes = self.space_at(&place).and_then(|space| space.kept_bytes);
-        Metered { inner, guarded: kept_bytes.map(|bytes| (place, bytes)), allowed_bytes: 0 }
+        Metered::new(inner, place, kept_bytes)
+    }
+
+    /// [`Space::kept_bytes`] for a `file` in `folder`. `None` is not cached, because the test for a common pool can miss.
+    fn kept_bytes_in(&self, folder: &Path, file: &File) -> Option<u64> {
+        let mut known = self.kept_bytes_by_folder.locked();
+        if let Some(kept_bytes) = known.get(folder) {
+            return Some(*kept_bytes);
+        }
+
+        let kept_bytes = self.space_at(file)?.kept_bytes?;
+        known.insert(folder.to_owned(), kept_bytes);
+        Some(kept_bytes)
     }
 }
 
@@ -91,6 +108,10 @@ impl Space {
 }
 
 impl<T> Metered<T> {
+    fn new(inner: T, place: File, kept_bytes: Option<u64>) -> Metered<T> {
+        Metered { inner, guarded: kept_bytes.map(|bytes| (place, bytes)), allowed_bytes: 0 }
+    }
+
     pub fn get_ref(&self) -> &T {
         &self.inner
     }
@@ -143,7 +164,8 @@ impl PartFile {
         let (file, leftover) = Leftover::create(create, NamedTempFile::path)?;
 
         let place = file.as_file().try_clone()?;
-        Ok(PartFile { file: BufWriter::new(disk.meter(file, place)), _leftover: leftover })
+        let kept_bytes = disk.kept_bytes_in(folder, &place);
+        Ok(PartFile { file: BufWriter::new(Metered::new(file, place, kept_bytes)), _leftover: leftover })
     }
 
     pub fn as_file(&self) -> &File {

@@ -70,7 +70,11 @@ pub(in crate::cli) struct NewFile {
 impl NewFile {
     /// Begins the file of a room or an account in `dir`, which is created if it is missing.
     pub fn create(dir: &Path, jid: &BareJid, disk: &NodeDisk) -> Result<NewFile, CliError> {
-        let file = DirBuilder::new().recursive(true).mode(0o700).create(dir).and_then(|()| PartFile::create(dir, ".", disk));
+        let create = || PartFile::create(dir, ".", disk);
+        let create_with_dir = || DirBuilder::new().recursive(true).mode(0o700).create(dir).and_then(|()| create());
+
+        // Only the first of thousands of files lacks the folder.
+        let file = create().or_else(|_| create_with_dir());
         Ok(NewFile { file: file.map_err(|cause| unwritten(dir, &cause))?, path: path_of(dir, jid) })
     }
 
