@@ -122,7 +122,13 @@ impl RoomHead {
 
     /// One element with all the others as its children. It has the namespace of the items, which can be thousands.
     pub fn to_element(&self) -> Element {
-        Element::new("query", ns::MUC_ADMIN).with_children(self.elements().cloned())
+        self.clone().into_element()
+    }
+
+    /// Like [`RoomHead::to_element`], without a copy.
+    pub(crate) fn into_element(self) -> Element {
+        let query = Element::new("query", ns::MUC_ADMIN).with_child(self.form);
+        query.with_children(self.items).with_children(self.vcard).with_children(self.subject)
     }
 }
 
@@ -165,7 +171,7 @@ impl Room {
         let own = existing.affiliates.iter().filter(|(_, affiliate)| !affiliate.is_of_team && !affiliate.is_of_domain);
         Some(RoomHead {
             jid: self.jid().clone(),
-            form: form::without_labels(existing.config.form(&Service::default())),
+            form: form::without_labels(&existing.config),
             items: own.map(|(jid, affiliate)| item_of(jid, affiliate)).collect(),
             vcard: existing.vcard.as_ref().and_then(|vcard| stanza_text::element(vcard.content.as_str().as_bytes()).ok()),
             subject: existing

@@ -7,7 +7,7 @@ use conclave_xmpp::{Condition, Element, Feature, ns};
 use crate::change::{Change, Entry};
 use crate::effect::{Effect, GroupchatMessage};
 use crate::features::subject;
-use crate::moving::{BATCH_MESSAGES_MAX, ImportMark, ImportedMessage, LIVE_MARK, OLDER_MARK};
+use crate::moving::{BATCH_MESSAGES_MAX, ImportMark, ImportedMessage, LIVE_MARK, OLDER_MARK, RoomHead};
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq};
 use crate::room::{Outcome, Room};
@@ -20,7 +20,7 @@ pub(crate) fn check_no_kept_archive(room: &Room, context: &Context) -> Result<()
 }
 
 pub(crate) fn head(iq: &RoomIq) -> Outcome {
-    let mut answer = iq.room.head().map(|head| head.to_element());
+    let mut answer = iq.room.head().map(RoomHead::into_element);
     if let Some(answer) = &mut answer {
         iq.existing.imported.iter().for_each(|mark| mark.write(answer, LIVE_MARK));
         iq.existing.merged.iter().for_each(|mark| mark.write(answer, OLDER_MARK));

@@ -142,7 +142,7 @@ impl Translation {
 }
 
 /// A form with nothing but names and values.
-pub(super) fn without_labels(form: DataForm) -> Element {
-    let fields = form.fields.into_iter().map(|Field { var, values, .. }| Field { var, values, ..Field::default() }).collect();
+pub(super) fn without_labels(config: &RoomConfig) -> Element {
+    let fields = config.fields().map(|Field { var, values, .. }| Field { var, values, ..Field::default() }).collect();
     DataForm { fields, ..DataForm::new(FormKind::Submit, ns::MUC_ROOMCONFIG) }.to_element()
 }
