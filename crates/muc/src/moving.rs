@@ -145,6 +145,15 @@ pub const LIVE_MARK: MarkNames = MarkNames { last: "imported", time: "time" };
 /// The mark of the older part.
 pub const OLDER_MARK: MarkNames = MarkNames { last: "merged", time: "merged-time" };
 
+/// The attribute by which that answer says that the room has never archived a message.
+pub(crate) const NO_ARCHIVE: &str = "no-archive";
+
+/// Whether the written answer to [`crate::service_request::ServiceRequest::ReadHead`] says that the room has never archived a
+/// message. A home of an older version does not tell.
+pub fn says_no_archive(answer: &str) -> bool {
+    stanza_text::split(answer).is_ok_and(|payloads| payloads.iter().any(|payload| payload.attribute(NO_ARCHIVE).is_some()))
+}
+
 impl ImportMark {
     /// Reads a mark in the answer to [`crate::service_request::ServiceRequest::ReadHead`].
     pub fn read(answer: &Element, names: MarkNames) -> Option<ImportMark> {

@@ -7,7 +7,7 @@ use conclave_xmpp::{Condition, Element, Feature, ns};
 use crate::change::{Change, Entry};
 use crate::effect::{Effect, GroupchatMessage};
 use crate::features::subject;
-use crate::moving::{BATCH_MESSAGES_MAX, ImportMark, ImportedMessage, LIVE_MARK, OLDER_MARK, RoomHead};
+use crate::moving::{BATCH_MESSAGES_MAX, ImportMark, ImportedMessage, LIVE_MARK, NO_ARCHIVE, OLDER_MARK, RoomHead};
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq};
 use crate::room::{Outcome, Room};
@@ -24,6 +24,9 @@ pub(crate) fn head(iq: &RoomIq) -> Outcome {
     if let Some(answer) = &mut answer {
         iq.existing.imported.iter().for_each(|mark| mark.write(answer, LIVE_MARK));
         iq.existing.merged.iter().for_each(|mark| mark.write(answer, OLDER_MARK));
+        if iq.existing.archive.is_none() {
+            answer.set(NO_ARCHIVE, "true");
+        }
     }
     iq.result(answer.as_ref())
 }

@@ -1,5 +1,6 @@
 //! Imported messages are ordinary messages, in both parts of an archive.
 
+use conclave_muc::moving::says_no_archive;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_muc::trimming::Wait;
 use conclave_muc::{ClockGaps, ClockTime};
@@ -305,5 +306,22 @@ fn a_time_within_a_millisecond_cuts_off_nothing_of_the_other_part() {
         );
         let said = stage.play(&format!("admin: <iq id='m' type='set' to='r@c'><query xmlns='{}'>{form}</query></iq>", ns::MAM));
         assert!(said.contains(&format!(" id='{id}'")), "{said}");
+    }
+}
+
+#[test]
+fn a_head_denies_an_archive_only_until_either_part_has_a_message() {
+    let denies_archive = |stage: &mut Stage| {
+        let answer = stanza_text::element(stage.answers_to_service(&ServiceRequest::ReadHead).as_bytes()).unwrap();
+        says_no_archive(&answer.children().next().unwrap().to_string())
+    };
+
+    for is_older in [false, true] {
+        let mut stage = imported_room();
+        assert!(denies_archive(&mut stage));
+
+        let message = result("old", stage.now.minus(DAY_MS), "<body>hi</body>");
+        assert!(import(&mut stage, "", vec![message], is_older));
+        assert!(!denies_archive(&mut stage));
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use conclave_accounts::features::export::ExportCursor;
 use conclave_cluster::delivery::request::Search;
+use conclave_muc::moving::says_no_archive;
 use conclave_xmpp::Feature;
 use futures_util::StreamExt;
 use futures_util::future::{try_join, try_join_all};
@@ -147,8 +148,13 @@ async fn of_account(first: ExportAccount, context: &AdminContext<'_>) -> AdminRe
 }
 
 async fn of_room(room: String, context: &AdminContext<'_>) -> AdminResult<Vec<Exported>> {
-    let page = |page| ExportRoom { room: room.clone(), page }.run(context);
-    try_join_all([None, Some(String::new())].map(page)).await
+    let head = ExportRoom { room: room.clone(), page: None }.run(context).await?;
+    if says_no_archive(&head.xml) {
+        return Ok(vec![head, Exported { xml: String::new(), next: None }]);
+    }
+
+    let messages = ExportRoom { room, page: Some(String::new()) }.run(context).await?;
+    Ok(vec![head, messages])
 }
 
 /// Lists the rooms in which requests to join wait. An export omits the requests.
