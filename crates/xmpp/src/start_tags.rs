@@ -3,6 +3,8 @@
 
 use std::borrow::Cow;
 
+use memchr::memchr;
+
 use crate::content::Payload;
 use crate::element::write_plain_attribute;
 use crate::{Element, Fragment, ns, stanza_text};
@@ -95,22 +97,23 @@ pub(crate) fn attribute<'a>(tag: &'a str, name: &str) -> Option<Cow<'a, str>> {
 /// The top-level elements in `content`. The end tag of their parent may follow them.
 pub(crate) fn elements(mut content: &str) -> impl Iterator<Item = RawElement<'_>> {
     std::iter::from_fn(move || {
-        content = &content[content.find('<')?..];
+        content = &content[memchr(b'<', content.as_bytes())?..];
         let element = first_element(content)?;
         content = &content[element.xml.len()..];
         Some(element)
     })
 }
 
-/// `xml` begins with a tag.
+/// `xml` begins with a tag. `str::find` would take longer to set up each search than to reach the next bracket.
 fn first_element(xml: &str) -> Option<RawElement<'_>> {
-    let content_start = xml.find('>')? + 1;
+    let bytes = xml.as_bytes();
+    let content_start = memchr(b'>', bytes)? + 1;
     let mut depth = 0_usize;
     let mut end = 0;
 
     loop {
-        let start = end + xml[end..].find('<')?;
-        end = start + xml[start..].find('>')? + 1;
+        let start = end + memchr(b'<', &bytes[end..])?;
+        end = start + memchr(b'>', &bytes[start..])? + 1;
         if xml[start..].starts_with("</") {
             depth = depth.checked_sub(1)?;
         } else if !xml[..end].ends_with("/>") {
