@@ -16,10 +16,8 @@ mod source;
 mod ties;
 pub mod unread;
 
-use crate::element::{USUAL_BYTES, write_plain_attribute};
-use crate::{
-    BareJid, Condition, Element, Encoded, Fragment, Iq, Stamp, Stanza, StanzaError, StanzaName, StanzaWriter, Timestamp, ns,
-};
+use crate::element::write_plain_attribute;
+use crate::{BareJid, Condition, Element, Encoded, Iq, Stamp, Stanza, StanzaError, StanzaName, StanzaWriter, Timestamp, ns};
 pub use account_message::AccountMessage;
 pub use folding::searchable;
 pub use joined::{Joined, Placed};
@@ -32,6 +30,9 @@ pub use source::{Extent, InMemory, MessagePage, MessageSource, Retention, Wanted
 
 /// Every stanza id begins with its log index, in this many hexadecimal digits.
 const PLACE_DIGITS: usize = 16;
+
+/// A usual `<result/>` message adds fewer bytes than this to the content of its record.
+const RESULT_FRAME_BYTES: usize = 768;
 
 /// A message of an archive.
 pub trait ArchiveRecord: Clone {
@@ -228,20 +229,21 @@ fn by_ids<'a, Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
 
 /// Wraps an archived message in a `<result/>` message.
 fn result<Q: ArchiveQuery>(query: &Q, selection: &Selection, kept: &Q::Record, stamp: Stamp) -> Encoded {
-    // An export does this for each message of a site, so it builds no elements.
-    let mut out = String::with_capacity(USUAL_BYTES);
+    StanzaWriter::with_capacity(StanzaName::Message, RESULT_FRAME_BYTES + kept.bytes())
+        .attribute("from", query.archive().0.as_str())
+        .content(|out| write_result(query, selection, kept, stamp, out))
+        .finish()
+}
+
+/// An export does this for each message of a site, so it builds no elements.
+fn write_result<Q: ArchiveQuery>(query: &Q, selection: &Selection, kept: &Q::Record, stamp: Stamp, out: &mut String) {
     out.extend(["<result xmlns='", ns::MAM, "'"]);
     if let Some(queryid) = &selection.queryid {
-        write_plain_attribute(&mut out, "queryid", queryid);
+        write_plain_attribute(out, "queryid", queryid);
     }
-    write_plain_attribute(&mut out, "id", kept.stanza_id());
+    write_plain_attribute(out, "id", kept.stanza_id());
 
     out.extend(["><forwarded xmlns='", ns::FORWARD, "'><delay xmlns='", ns::DELAY, "' stamp='", &stamp.to_string(), "'/>"]);
-    query.write(kept, &mut out);
+    query.write(kept, out);
     out.push_str("</forwarded></result>");
-
-    StanzaWriter::new(StanzaName::Message)
-        .attribute("from", query.archive().0.as_str())
-        .fragment(&Fragment::from_stored(&out))
-        .finish()
 }

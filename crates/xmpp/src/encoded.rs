@@ -208,6 +208,14 @@ impl StanzaWriter {
         self
     }
 
+    /// Adds the content that `write` appends.
+    #[must_use]
+    pub(crate) fn content(mut self, write: impl FnOnce(&mut String)) -> StanzaWriter {
+        self.close_tag();
+        write(&mut self.out);
+        self
+    }
+
     /// Adds an element.
     #[must_use]
     pub fn element(mut self, element: &Element) -> StanzaWriter {
