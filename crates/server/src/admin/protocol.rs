@@ -54,8 +54,7 @@ pub trait SocketRequest: Request<Output: Serialize + DeserializeOwned> + Seriali
     }
 
     fn decode_response(line: &str) -> serde_json::Result<Response<Self>> {
-        let AnswerTag { answer } = serde_json::from_str(line)?;
-        match answer.as_str() {
+        match answer_of(line)?.as_str() {
             "refused" | "starting" => serde_json::from_str(line).map(Err),
             found if Self::ANSWER.is_none_or(|expected| found == expected) => serde_json::from_str(line).map(Ok),
             found => Err(Error::custom(format!("{found:?} is no answer to {:?}", Self::ASK))),
@@ -76,6 +75,14 @@ struct Tagged<T> {
 #[derive(Deserialize)]
 struct AnswerTag {
     answer: String,
+}
+
+/// A node writes the field first, so a response of megabytes need not be parsed for it.
+fn answer_of(line: &str) -> serde_json::Result<String> {
+    match line.strip_prefix(r#"{"answer":""#).and_then(|rest| rest.split_once('"')) {
+        Some((answer, _)) => Ok(answer.to_owned()),
+        None => serde_json::from_str::<AnswerTag>(line).map(|tag| tag.answer),
+    }
 }
 
 /// Pairs each request with its output, and generates the enum that the node parses, with its dispatch. A row reads
