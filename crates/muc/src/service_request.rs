@@ -9,8 +9,8 @@ mod seats;
 use std::collections::BTreeMap;
 
 use conclave_xmpp::{
-    Attachment, BareJid, DataForm, Element, Field, FieldKind, FormKind, Head, Iq, IqKind, Jid, Nick, Session, Stanza, Timestamp,
-    ns,
+    Attachment, BareJid, DataForm, Element, Field, FieldKind, FormKind, Head, Iq, IqKind, Jid, Nick, RawElement, Session, Stanza,
+    Timestamp, ns, stanza_text,
 };
 
 use crate::archive::MessageSearch;
@@ -388,6 +388,21 @@ impl Listed {
             until: item.child("ends", ns::MODERATION).and_then(|ends| Timestamp::parse(ends.attribute("at")?)),
         };
         items.map(line).collect()
+    }
+
+    /// Reads the answer to [`ServiceRequest::ListAffiliations`] as the home has written it. A parse costs several times as much.
+    pub fn read_written(answer: &str) -> Vec<Listed> {
+        let line = |item: RawElement<'_>| Listed {
+            jid: item.attribute("jid").unwrap_or_default().into_owned(),
+            nick: item.attribute("nick").map(String::from),
+            affiliation: item.attribute("affiliation").unwrap_or_default().into_owned(),
+            role: None,
+            reason: item.child_named("reason").map(|reason| reason.text().into_owned()),
+            until: item.child_named("ends").and_then(|ends| Timestamp::parse(&ends.attribute("at")?)),
+        };
+
+        let lists = stanza_text::split(answer).unwrap_or_default();
+        lists.iter().flat_map(|list| list.children()).map(line).collect()
     }
 }
 

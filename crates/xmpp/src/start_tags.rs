@@ -32,8 +32,14 @@ impl<'a> RawElement<'a> {
         self.content.is_empty()
     }
 
-    pub(crate) fn children(&self) -> impl Iterator<Item = RawElement<'a>> + use<'a> {
+    /// The child elements, in order.
+    pub fn children(&self) -> impl Iterator<Item = RawElement<'a>> + use<'a> {
         elements(self.content)
+    }
+
+    /// The first child with this name, in any namespace.
+    pub fn child_named(&self, name: &str) -> Option<RawElement<'a>> {
+        self.children().find(|child| child.name == name)
     }
 
     /// The same as [`Element::text`].

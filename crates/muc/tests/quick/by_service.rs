@@ -337,3 +337,27 @@ fn a_posted_message_wakes_the_absent_members_of_a_private_group() {
         assert_eq!(stage.room.wakes_members(&posted), expected);
     }
 }
+
+#[test]
+fn the_written_list_of_affiliations_reads_like_the_parsed_one() {
+    let mut stage = Stage::opened();
+    for (jid, affiliation, reason, seconds, nick) in [
+        ("ann@h", "member", None, None, Some("A'n<n>")),
+        ("bob@h", "admin", Some("<b> & 'c'"), None, None),
+        ("eve@h", "outcast", None, Some(60), None),
+    ] {
+        let said = stage.serve(&ServiceRequest::Affiliate {
+            jid: bare(jid),
+            affiliation: affiliation.to_owned(),
+            reason: reason.map(str::to_owned),
+            seconds,
+            nick: nick.map(str::to_owned),
+        });
+        assert!(said.contains("type='result'"), "{said}");
+    }
+
+    let list = answer(&mut stage, &ServiceRequest::ListAffiliations { after: None, max: 9 });
+    let rows = Listed::read_written(&list.to_string());
+    assert_eq!(rows, Listed::read(&list));
+    assert!(rows[0].nick.is_some() && rows[1].reason.is_some() && rows[2].until.is_some(), "{rows:?}");
+}

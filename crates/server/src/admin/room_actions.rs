@@ -86,9 +86,22 @@ pub async fn ask(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Re
 
 /// Returns the payloads of all stanzas of the response.
 pub(super) async fn ask_once(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Result<Vec<Element>, NotDone> {
+    payloads(&send_command(hub, room, request).await?, room)
+}
+
+/// Like [`ask`], but returns the payload as the home has written it.
+pub(super) async fn ask_for_text(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Result<String, NotDone> {
+    retry_while_busy(|| ask_once_for_text(hub, room, request)).await
+}
+
+async fn ask_once_for_text(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Result<String, NotDone> {
+    let answer = send_command(hub, room, request).await?;
+    Ok(unparsed_payloads(&answer, room)?.of_result)
+}
+
+async fn send_command(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Result<Vec<u8>, NotDone> {
     let ask = |stanza| RequestKind::Room(room.clone(), Arc::new(stanza));
-    let answer = exchange(hub, &service_of(room), room, request.stanza_with_id(room, COMMAND_ID), ask).await?;
-    payloads(&answer, room)
+    exchange(hub, &service_of(room), room, request.stanza_with_id(room, COMMAND_ID), ask).await
 }
 
 /// A room knows the service by its own domain.

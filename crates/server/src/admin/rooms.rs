@@ -33,6 +33,8 @@ pub trait Rooms: Send + Sync {
     async fn show(&self, room: BareJid) -> Result<RoomShown, String>;
     /// Sends an operator's request to a room's home, in the name of the MUC service. Returns the response's payload, if any.
     async fn act(&self, room: BareJid, request: ServiceRequest) -> Result<Result<Option<Element>, NotDone>, String>;
+    /// Like `act`, for a request that reads a long list. Returns the payload as the home has written it.
+    async fn fetch(&self, room: BareJid, request: ServiceRequest) -> Result<Result<String, NotDone>, String>;
     async fn search(&self, search: Search) -> Result<Vec<FoundRoom>, String>;
     /// Sends an invitation from the room. Returns whether the account took it.
     async fn invite(&self, room: BareJid, to: BareJid, inviter: Option<BareJid>, invitation: Element) -> Result<bool, String>;
@@ -84,6 +86,12 @@ impl dyn Rooms + '_ {
     ) -> Result<Vec<T>, AdminError> {
         let (_, payload) = self.send(name, request).await?;
         Ok(payload.as_ref().map(parse).unwrap_or_default())
+    }
+
+    /// Like `send`, but returns only the payload, as the home has written it.
+    pub(super) async fn read_text(&self, name: &str, request: ServiceRequest) -> Result<String, AdminError> {
+        let room = self.domains().room(name)?;
+        in_time(self.fetch(room.clone(), request)).await?.map_err(|why| why.refusal(&room))
     }
 }
 

@@ -73,10 +73,12 @@ impl Rooms for Node {
         }
 
         let done = room_actions::ask(&self.hub, &room, &request).await;
-        match &done {
-            Err(why) if why.may_come_from_an_older_home() => older_home(self, &room).map_or(Ok(done), Err),
-            _ => Ok(done),
-        }
+        unless_home_is_older(self, &room, done)
+    }
+
+    async fn fetch(&self, room: BareJid, request: ServiceRequest) -> Result<Result<String, NotDone>, String> {
+        let done = room_actions::ask_for_text(&self.hub, &room, &request).await;
+        unless_home_is_older(self, &room, done)
     }
 
     async fn search(&self, search: Search) -> Result<Vec<FoundRoom>, String> {
@@ -91,6 +93,14 @@ impl Rooms for Node {
             NotDone::Refused { text, .. } | NotDone::Unknown(text) => text,
             NotDone::NoRoom => format!("there is no room {room}"),
         })
+    }
+}
+
+/// Replaces a refusal that the home's version may explain.
+fn unless_home_is_older<T>(node: &Node, room: &BareJid, done: Result<T, NotDone>) -> Result<Result<T, NotDone>, String> {
+    match &done {
+        Err(why) if why.may_come_from_an_older_home() => older_home(node, room).map_or(Ok(done), Err),
+        _ => Ok(done),
     }
 }
 

@@ -37,8 +37,10 @@ impl Query for RoomAffiliations {
         let after = self.after.as_deref().and_then(|text| BareJid::parse_lenient(text).ok().filter(|jid| jid.as_str() == text));
         let rows = if context.call.is_some() { LIST_MAX + 1 } else { HOME_ROWS_ASKED };
         let max = if after.is_some() == self.after.is_some() { rows } else { usize::MAX };
-        let listed = context.rooms().read(&self.room, ServiceRequest::ListAffiliations { after, max }, Listed::read).await?;
-        Ok(page_from_home(listed.into_iter().map(affiliation), self.after.as_deref()))
+        let answer = context.rooms().read_text(&self.room, ServiceRequest::ListAffiliations { after, max }).await?;
+
+        let lines = Listed::read_written(&answer).into_iter().map(affiliation);
+        Ok(page_from_home(lines, self.after.as_deref()))
     }
 }
 

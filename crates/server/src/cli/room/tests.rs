@@ -102,6 +102,10 @@ impl Rooms for House {
         }
     }
 
+    async fn fetch(&self, asked: BareJid, request: ServiceRequest) -> Result<Result<String, NotDone>, String> {
+        Ok(self.act(asked, request).await?.map(|_| String::new()))
+    }
+
     async fn search(&self, _: Search) -> Result<Vec<FoundRoom>, String> {
         Ok(Vec::new())
     }
