@@ -79,8 +79,7 @@ impl<'de, T: Row + DeserializeOwned> Deserialize<'de> for Page<T> {
 
 /// Returns one page of the rows whose key is greater than `after`. Assumes that any single row fits a page.
 pub(super) fn page<T: Row>(rows: impl IntoIterator<Item = T>, after: Option<&str>) -> Page<T> {
-    let mut rows: Vec<T> = rows.into_iter().filter(|row| after.is_none_or(|after| row.key() > after)).collect();
-    rows.sort_by(|one, other| one.key().cmp(other.key()));
+    let mut rows = sorted_after(rows, after);
 
     let mut bytes = 0;
     let mut json = Vec::new();
@@ -100,6 +99,27 @@ pub(super) fn page_from_home<T: Row>(rows: impl IntoIterator<Item = T>, after: O
     let mut page = page(rows, after);
     page.shorten(HOME_ROWS_MAX);
     page
+}
+
+/// Like [`page_from_home`], for rows whose JSON has at most `bytes_max` bytes in all. If that fits, it measures no row.
+pub(super) fn bounded_page_from_home<T: Row>(
+    rows: impl IntoIterator<Item = T>,
+    after: Option<&str>,
+    bytes_max: usize,
+) -> Page<T> {
+    if bytes_max > ROWS_BYTES_MAX {
+        return page_from_home(rows, after);
+    }
+
+    let mut page = Page { rows: sorted_after(rows, after), more: false };
+    page.shorten(HOME_ROWS_MAX);
+    page
+}
+
+fn sorted_after<T: Row>(rows: impl IntoIterator<Item = T>, after: Option<&str>) -> Vec<T> {
+    let mut rows: Vec<T> = rows.into_iter().filter(|row| after.is_none_or(|after| row.key() > after)).collect();
+    rows.sort_by(|one, other| one.key().cmp(other.key()));
+    rows
 }
 
 #[cfg(test)]

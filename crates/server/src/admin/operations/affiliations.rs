@@ -12,12 +12,15 @@ use serde_json::json;
 use super::unix_seconds;
 use crate::admin::cluster::units::span;
 use crate::admin::cluster::utc;
-use crate::admin::pages::{HOME_ROWS_ASKED, page, page_from_home};
+use crate::admin::pages::{HOME_ROWS_ASKED, bounded_page_from_home, page};
 use crate::admin::rooms::{AffiliationLine, ModerationLine};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, LIST_MAX, Operation, Page, Query, RoomChanged};
 use crate::args::positive_seconds;
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{Address, Affiliation, After, ReasonText, ReservedNick, RoomName, Seconds};
+
+/// A row's JSON is less than this many times as long as its `<item/>`. Field names and escapes can each about double it.
+const JSON_BYTES_PER_XML_BYTE: usize = 4;
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -40,7 +43,7 @@ impl Query for RoomAffiliations {
         let answer = context.rooms().read_text(&self.room, ServiceRequest::ListAffiliations { after, max }).await?;
 
         let lines = Listed::read_written(&answer).into_iter().map(affiliation);
-        Ok(page_from_home(lines, self.after.as_deref()))
+        Ok(bounded_page_from_home(lines, self.after.as_deref(), answer.len() * JSON_BYTES_PER_XML_BYTE))
     }
 }
 
