@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use conclave_xmpp::element::escape_attribute;
 use conclave_xmpp::{BareJid, Condition, Element, Feature, Nick, ns};
 
 use crate::affiliation::{Affiliate, Affiliation};
@@ -231,6 +232,17 @@ pub(crate) fn listed(jid: &BareJid, affiliate: &Affiliate) -> Element {
         .with_some("nick", affiliate.nick.as_ref().map(Nick::as_str))
         .with_children(reason)
         .with_children(affiliate.until.map(|until| timed::element(until.shown)))
+}
+
+/// Appends [`listed`] to a list in its namespace. A list has thousands of items, so the usual one is written without an element.
+pub(crate) fn write_listed(out: &mut String, jid: &BareJid, affiliate: &Affiliate) {
+    if affiliate.nick.is_some() || affiliate.reason.is_some() || affiliate.until.is_some() {
+        return listed(jid, affiliate).write(out, ns::MUC_ADMIN);
+    }
+
+    out.extend(["<item affiliation='", affiliate.affiliation.as_str(), "' jid='"]);
+    escape_attribute(out, jid.as_str());
+    out.push_str("'/>");
 }
 
 /// Applies an affiliation change. The room announces it with the presences of the affected occupants, or with a message if there

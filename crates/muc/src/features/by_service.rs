@@ -3,7 +3,7 @@
 
 use std::ops::Bound;
 
-use conclave_xmpp::{BareJid, Element, Iq, Nick, ns};
+use conclave_xmpp::{BareJid, Element, Fragment, Iq, Nick, ns};
 
 use crate::affiliation::Affiliation;
 use crate::features::{
@@ -12,7 +12,7 @@ use crate::features::{
 };
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq, RoomRequest};
-use crate::room::{Outcome, Room};
+use crate::room::{Outcome, Room, answer};
 use crate::service_request::ListedSeat;
 
 pub(crate) fn decide(
@@ -31,7 +31,7 @@ pub(crate) fn decide(
     let existing = room.visible_to(&request.session, context)?;
     let iq = &RoomIq { room, existing, stanza: iq, payload: asked, request, context };
     match asked.name() {
-        "affiliations" => Ok(page(iq, affiliations(iq))),
+        "affiliations" => Ok(affiliations(iq)),
         "occupants" => Ok(page(iq, occupants(iq))),
         "check-for-team" => teams::decide_check(iq),
         "adopt-members" => Ok(teams::decide_adoption(iq)),
@@ -56,15 +56,27 @@ pub(crate) fn decide(
 
 /// Replies with the first of `rows`.
 fn page(iq: &RoomIq, rows: impl Iterator<Item = Element>) -> Outcome {
-    let max = iq.payload.attribute("max").and_then(|max| max.parse().ok()).unwrap_or(usize::MAX);
-    iq.result(Some(&Element::new("query", ns::MUC_ADMIN).with_children(rows.take(max))))
+    iq.result(Some(&Element::new("query", ns::MUC_ADMIN).with_children(rows.take(rows_max(iq)))))
 }
 
-fn affiliations(iq: &RoomIq) -> impl Iterator<Item = Element> {
+/// A node of an older version names no page, and gets all rows.
+fn rows_max(iq: &RoomIq) -> usize {
+    iq.payload.attribute("max").and_then(|max| max.parse().ok()).unwrap_or(usize::MAX)
+}
+
+fn affiliations(iq: &RoomIq) -> Outcome {
     let start = iq.payload.attribute("after").map(BareJid::from_stored).map_or(Bound::Unbounded, Bound::Excluded);
     let later = iq.existing.affiliates.range((start, Bound::Unbounded));
     let listed = later.filter(|(_, affiliate)| affiliate.affiliation != Affiliation::None);
-    listed.map(|(jid, affiliate)| affiliation_change::listed(jid, affiliate))
+
+    let mut query = String::new();
+    Element::new("query", ns::MUC_ADMIN).write_start(&mut query, ns::CLIENT);
+    for (jid, affiliate) in listed.take(rows_max(iq)) {
+        affiliation_change::write_listed(&mut query, jid, affiliate);
+    }
+    query.push_str("</query>");
+
+    answer(iq.request, iq.stanza.result_of(&Fragment::from_stored(&query)))
 }
 
 fn occupants(iq: &RoomIq) -> impl Iterator<Item = Element> {
