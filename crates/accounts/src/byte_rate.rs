@@ -4,6 +4,7 @@
 //! stanzas alone exceed it, so a file transfer does not block chat. Unavailable presences and replies are never refused: over the
 //! limit, long ones lose their payload instead.
 
+use conclave_xmpp::timestamp::MINUTE_MS;
 use conclave_xmpp::{Child, Element, Encoded, IqKind, PresenceKind, Stanza, StanzaError};
 
 /// A stanza of up to this many bytes counts as short: a few paragraphs, a presence, a query.
@@ -12,8 +13,6 @@ pub const SHORT_BYTES_MAX: u64 = 2048;
 /// Extra bytes counted for each element, attribute and text node, in addition to its XML. A parsed empty element takes 24 times
 /// as much memory as its XML.
 const NODE_BYTES: usize = 32;
-
-const MINUTE_MS: u64 = 60_000;
 
 /// A leaky bucket of the bytes that one account has sent.
 #[derive(Clone, Copy, Debug, Default)]

@@ -7,12 +7,12 @@ use std::sync::Arc;
 
 use conclave_xmpp::sasl::{Denial, Hidden, TokenBinding, TokenProof};
 use conclave_xmpp::stream::TokenWish;
+use conclave_xmpp::timestamp::DAY_MS;
 use conclave_xmpp::{BareJid, keyed_hash};
 
 use crate::planted::{self, Bug};
 use crate::{Account, DataChange, Decision};
 
-const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 /// How long a token lasts. A device may stay off for a holiday.
 const LIFETIME_MS: u64 = 21 * DAY_MS;
 /// The age at which a login gets the next token. Each renewal takes two log entries.

@@ -12,6 +12,7 @@ mod slots;
 
 use std::sync::Arc;
 
+use conclave_xmpp::timestamp::DAY_MS;
 use conclave_xmpp::{BareJid, Timestamp};
 
 use crate::{AccountStep, Decision};
@@ -22,8 +23,6 @@ pub use shares::{Admission, Transfer};
 
 /// How long a slot waits for its file, in milliseconds. In an hour, 100 MiB pass a line of 256 kbit/s.
 pub const SLOT_MS: u64 = 3_600_000;
-
-const DAY_MS: u64 = 24 * 3_600_000;
 
 /// The files that were stored until this time have expired at `clock`. With 0 `days`, files stay for ever.
 pub fn expired_until(clock: u64, days: u32) -> Option<u64> {

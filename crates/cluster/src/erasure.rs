@@ -12,13 +12,11 @@ use std::collections::BTreeMap;
 
 use conclave_muc::{ClockGaps, ClockTime};
 use conclave_xmpp::Timestamp;
+use conclave_xmpp::timestamp::{DAY_MS, HOUR_MS};
 
 use crate::meta::ServiceSettings;
 use crate::planted::{self, Bug};
 use series::Series;
-
-const HOUR_MS: u64 = 3_600_000;
-const DAY_MS: u64 = 24 * HOUR_MS;
 
 /// The sample of the time before a node began to take samples. Any rule may have been in force then.
 const UNKNOWN: i64 = i64::MAX;

@@ -4,13 +4,12 @@ use conclave_node::sessions::hub::Hub;
 use conclave_node::shards::home_terms::HomeTerms;
 use conclave_node::ticks::wall_clock;
 use conclave_xmpp::external_services::{self, TurnCredentials};
+use conclave_xmpp::timestamp::DAY_MS;
 use conclave_xmpp::{Encoded, FullJid, Iq, Stanza, StanzaError, keyed_hash};
 use tokio::task::spawn_blocking;
 use tracing::warn;
 
 use crate::peers::files;
-
-const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 
 pub(crate) async fn answer(hub: &Hub, sender: &FullJid, iq: Iq) -> Option<Encoded> {
     let HomeTerms { service, known_relays, turn_secret_file, .. } = hub.terms.borrow().clone();

@@ -4,6 +4,15 @@ use std::fmt;
 
 use jiff::fmt::temporal::Pieces;
 
+/// A minute in milliseconds, the unit of a [`Timestamp`].
+pub const MINUTE_MS: u64 = 60_000;
+
+/// An hour in milliseconds.
+pub const HOUR_MS: u64 = 60 * MINUTE_MS;
+
+/// A day in milliseconds. Unix time has no leap seconds.
+pub const DAY_MS: u64 = 24 * HOUR_MS;
+
 const NANOSECONDS_PER_MS: i128 = 1_000_000;
 
 /// Milliseconds since 1970-01-01T00:00:00Z.

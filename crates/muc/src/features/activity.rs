@@ -1,5 +1,6 @@
 //! XEP-0502, a room's message rate. The room estimates it from its history, so it needs no counter.
 
+use conclave_xmpp::timestamp::HOUR_MS;
 use conclave_xmpp::{Field, FieldKind, Timestamp, ns};
 
 use crate::effect::GroupchatMessage;
@@ -7,8 +8,6 @@ use crate::features::history;
 use crate::room::RoomState;
 
 const VAR: &str = "{urn:xmpp:muc-activity}message-activity";
-
-const HOUR_MS: u64 = 3_600_000;
 
 /// The period over which messages are counted. XEP-0502 allows up to 72 hours.
 const COUNTED_MS: u64 = 24 * HOUR_MS;

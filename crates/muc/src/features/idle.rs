@@ -1,5 +1,6 @@
 //! Idle rooms. A room records when it was last used.
 
+use conclave_xmpp::timestamp::DAY_MS;
 use conclave_xmpp::{Element, Timestamp, ns};
 
 use crate::ClockGaps;
@@ -10,8 +11,6 @@ use crate::room::{Outcome, Room, RoomState};
 
 /// The precision of a room's time of last use: one hour. A busy room thus stores that time once an hour, not with each message.
 const EXACT_TO_MS: u64 = 3_600_000;
-
-const DAY_MS: u64 = 86_400_000;
 
 impl RoomState {
     /// Records that the room was used at `time`.

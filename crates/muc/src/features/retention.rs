@@ -1,6 +1,7 @@
 //! Archive retention: limits on the age and number of a room's messages. A message beyond a limit is hidden from queries at once.
 //! Until [it is erased](super::trimming), raising the limit makes the message visible again.
 
+use conclave_xmpp::timestamp::DAY_MS;
 use conclave_xmpp::{BareJid, Feature, Field, FieldKind, Timestamp};
 
 use crate::archive::Retention;
@@ -9,8 +10,6 @@ use crate::config::{ConfigField, RoomConfig, number_of, show_boolean};
 use crate::features::membership_dates;
 use crate::request::{Context, Service};
 use crate::room::RoomState;
-
-const DAY_MS: u64 = 86_400_000;
 
 pub(crate) const DAYS: ConfigField = ConfigField {
     var: "muc#roomconfig_archivedays",

@@ -16,6 +16,7 @@ use conclave_cluster::meta::{Meta, ServiceSettings};
 use conclave_config::Settings;
 use conclave_muc::{ClockGaps, ClockTime, Service};
 use conclave_xmpp::Timestamp;
+use conclave_xmpp::timestamp::{DAY_MS, HOUR_MS};
 use tokio::sync::{Notify, watch};
 use tracing::warn;
 
@@ -34,8 +35,6 @@ const LOOK: Duration = Duration::from_secs(10);
 
 /// How often the node stores its running time. A crash takes that back, which only delays erasure.
 const SAVE_EVERY_MS: u64 = 600_000;
-
-const DAY_MS: u64 = 86_400_000;
 
 /// The limits that hide or keep data, in the order of `conclave trash list`.
 pub const LISTED_LIMITS: [Limit; 3] = [Limit::ArchiveDays, Limit::ArchiveBytesMax, Limit::FilesDays];
@@ -276,7 +275,7 @@ impl Erasure {
         let is_alarming = |overdue: &Overdue| overdue.bytes > 0 && overdue.hold.cause != HoldCause::NewReplica;
         let Overdue { limit, hold, .. } = self.overdue(DAY_MS, 1).into_iter().find(is_alarming)?;
 
-        let (key, hours) = (limit.key(), hold.left_ms.div_ceil(3_600_000));
+        let (key, hours) = (limit.key(), hold.left_ms.div_ceil(HOUR_MS));
         let (cause, undo) = match hold.cause {
             HoldCause::Lowered(_) => (format!("`{key}` was lowered"), format!("`conclave trash undo {key}` keeps it")),
             _ => (format!("the time has jumped ahead of `{key}`"), "a higher limit keeps it".to_owned()),

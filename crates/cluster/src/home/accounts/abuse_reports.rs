@@ -5,10 +5,9 @@ use std::collections::BTreeMap;
 use conclave_accounts::Decision;
 use conclave_accounts::features::reports::{Audience, Report};
 use conclave_xmpp::BareJid;
+use conclave_xmpp::timestamp::HOUR_MS;
 
 use crate::home::Directory;
-
-const HOUR_MS: u64 = 3_600_000;
 
 /// The reports of one account in an hour. That covers a wave of spam.
 const PER_ACCOUNT_MAX: usize = 10;

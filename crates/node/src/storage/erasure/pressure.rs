@@ -6,8 +6,9 @@ use conclave_accounts::files::FileStage;
 use conclave_cluster::erasure::Limit;
 use conclave_muc::ClockTime;
 use conclave_xmpp::Timestamp;
+use conclave_xmpp::timestamp::DAY_MS;
 
-use super::{DAY_MS, Erasure};
+use super::Erasure;
 use crate::storage::space;
 
 /// One step gives up a day, or one of this many parts of the hidden time or of the archives' size.

@@ -4,6 +4,7 @@ use clap::Args;
 use conclave_accounts::{Account, Source};
 use conclave_cluster::meta::DeleteOptions;
 use conclave_node::Node;
+use conclave_xmpp::timestamp::HOUR_MS;
 use conclave_xmpp::{BareJid, Feature};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,8 +13,6 @@ use super::accounts::UserAdd;
 use super::new_accounts::{check_local, note_on_predecessor};
 use crate::admin::{AdminContext, AdminResult, Audit, Done, Effect, Operation};
 use crate::http::api::schema::AccountName;
-
-const HOUR_MS: u64 = 3_600_000;
 
 /// The account was added or deleted.
 #[derive(Serialize, Deserialize, JsonSchema, Debug)]

@@ -5,14 +5,13 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use conclave_xmpp::StanzaError;
+use conclave_xmpp::timestamp::MINUTE_MS;
 use tokio::time::timeout;
 
 use crate::locks::Locked;
 
 /// Enough for one device to list after each activity notice of a busy room. It also bounds the lists that wait.
 const PER_MINUTE_MAX: u64 = 30;
-
-const MINUTE_MS: u64 = 60_000;
 
 /// Each list adds this to a leaky bucket that holds a minute.
 const COST_MS: u64 = MINUTE_MS / PER_MINUTE_MAX;
