@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use conclave_xmpp::{BareJid, Fragment, Message, Stanza, StanzaError, Timestamp};
+use conclave_xmpp::{BareJid, Fragment, LeakyBucket, Message, Stanza, StanzaError, Timestamp};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Rename};
@@ -175,8 +175,8 @@ impl RoomPace {
 /// The state of one rate limit: a leaky bucket for each room. Empty buckets are removed from time to time.
 #[derive(Debug, Default)]
 struct Levels {
-    /// For each room, the time in microseconds at which its bucket will be empty.
-    levels: BTreeMap<BareJid, u64>,
+    /// The bucket of each room, in microseconds.
+    levels: BTreeMap<BareJid, LeakyBucket<u64>>,
     /// When `levels` has this many entries, the empty buckets are removed.
     sweep_at: usize,
 }
@@ -192,20 +192,24 @@ impl Levels {
         let Some(unit) = SECOND.checked_div(per_second) else { return Ok(()) };
         let now = now.0.saturating_mul(1000);
         self.sweep(now);
-        // `level` is the time at which the room's bucket will be empty. If the clock was set back, that time may lie far ahead.
-        // Cap it, so that the room is not blocked for long.
-        let level = self.levels.get(room).copied().unwrap_or(0).clamp(now, now + SECOND + cost.budget.units_max() * unit);
-        let ahead = level - now;
-        let refused = ahead > SECOND;
-        self.levels.insert(room.clone(), if refused { level } else { level + cost.units * unit });
-        if refused { Err((ahead - SECOND).div_ceil(1000)) } else { Ok(()) }
+
+        // If the clock was set back, the level may be very high. Cap it, so that the room is not blocked for long.
+        let bucket = self.levels.entry(room.clone()).or_default();
+        bucket.cap(SECOND + cost.budget.units_max() * unit, now);
+
+        if let Some(until) = bucket.overfull_until(SECOND, now) {
+            return Err((until - now).div_ceil(1000));
+        }
+
+        bucket.add(cost.units * unit, now);
+        Ok(())
     }
 
     /// Removes the empty buckets, but only when the map has grown to `sweep_at` entries. This keeps the amortized cost low. The
     /// crate has no timer, so `count` calls this function.
     fn sweep(&mut self, now: u64) {
         if self.levels.len() >= self.sweep_at {
-            self.levels.retain(|_, level| *level > now);
+            self.levels.retain(|_, bucket| !bucket.is_empty(now));
             self.sweep_at = (self.levels.len() * 2).max(SWEEP_MIN);
         }
     }

@@ -8,7 +8,7 @@ mod entering;
 use std::time::Duration;
 
 use conclave_config::Limits;
-use conclave_xmpp::{BareJid, Head, Stanza};
+use conclave_xmpp::{BareJid, Head, LeakyBucket, Stanza};
 use tokio::time::Instant;
 
 use entering::{Entering, is_search};
@@ -43,14 +43,14 @@ impl Pace {
 #[derive(Clone, Debug)]
 pub struct Meter {
     pace: Pace,
-    /// The time at which the main leaky bucket will be empty. This bucket counts every stanza that the others do not count.
-    level: Instant,
-    /// When the leaky bucket for textless messages, such as chat states, will be empty.
-    signals: Instant,
-    /// When the leaky bucket for IQs to accounts will be empty.
-    account_iqs: Instant,
-    /// When the leaky bucket for entering rooms will be empty.
-    entries: Instant,
+    /// Counts every stanza that the other buckets do not count.
+    main: LeakyBucket<Instant>,
+    /// Counts textless messages, such as chat states.
+    signals: LeakyBucket<Instant>,
+    /// Counts IQs to accounts.
+    account_iqs: LeakyBucket<Instant>,
+    /// Counts the stanzas that enter rooms.
+    entries: LeakyBucket<Instant>,
     entering: Entering,
 }
 
@@ -62,8 +62,8 @@ fn is_for_account(Head { to, from, .. }: &Head) -> bool {
 
 impl Meter {
     pub fn new(pace: Pace) -> Meter {
-        let now = Instant::now();
-        Meter { pace, level: now, signals: now, account_iqs: now, entries: now, entering: Entering::default() }
+        let empty = LeakyBucket::new(Instant::now());
+        Meter { pace, main: empty, signals: empty, account_iqs: empty, entries: empty, entering: Entering::default() }
     }
 
     /// Counts a stanza from a client of this node. Guests get no budget for entering, because anybody can be many guests.
@@ -77,31 +77,33 @@ impl Meter {
     }
 
     pub fn count(&mut self, stanza: &Stanza) {
-        let (level, factor) = match stanza {
+        let (bucket, factor) = match stanza {
             Stanza::Message(message) if !message.is_talk() => (&mut self.signals, 1),
             Stanza::Iq(iq) if is_for_account(&iq.head) && !is_search(iq) => (&mut self.account_iqs, ACCOUNT_IQS_FACTOR),
-            _ => (&mut self.level, 1),
+            _ => (&mut self.main, 1),
         };
-        fill(level, self.pace.time_for(1).map(|cost| cost / factor));
+        fill(bucket, self.pace.time_for(1).map(|cost| cost / factor));
     }
 
     /// Counts an oversized stanza as this many `stanzas`, so that it buys no more bytes a second than others do.
     pub fn count_skipped(&mut self, stanzas: u32) {
-        fill(&mut self.level, self.pace.time_for(stanzas));
+        fill(&mut self.main, self.pace.time_for(stanzas));
     }
 
     /// The time until which the server must not read from the session; `None` if the session is within its rate limit.
     pub fn pause(&self) -> Option<Instant> {
         let burst = self.pace.time_for(self.pace.burst)?;
-        let for_entries = self.entries.checked_sub(burst * ENTERING_BURST_FACTOR);
-        let for_others = self.level.max(self.signals).max(self.account_iqs).checked_sub(burst);
-        for_entries.max(for_others).filter(|free| *free > Instant::now())
+        let now = Instant::now();
+
+        let for_entries = self.entries.overfull_until(burst * ENTERING_BURST_FACTOR, now);
+        let for_others = [self.main, self.signals, self.account_iqs].map(|bucket| bucket.overfull_until(burst, now));
+        for_others.into_iter().flatten().chain(for_entries).max()
     }
 }
 
-fn fill(bucket: &mut Instant, cost: Option<Duration>) {
+fn fill(bucket: &mut LeakyBucket<Instant>, cost: Option<Duration>) {
     if let Some(cost) = cost {
-        *bucket = (*bucket).max(Instant::now()) + cost;
+        bucket.add(cost, Instant::now());
     }
 }
 

@@ -14,7 +14,7 @@ use conclave_accounts::features::push::{PushRequest, SparedSession};
 use conclave_accounts::features::registration::Registration;
 use conclave_xmpp::access::outdated_login;
 use conclave_xmpp::backlog::Outgoing;
-use conclave_xmpp::{BareJid, Condition, Element, Iq, Session, Stanza, StanzaError};
+use conclave_xmpp::{BareJid, Condition, Element, Iq, LeakyBucket, Session, Stanza, StanzaError};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::accounts::outside_logins::OutsideLogins;
@@ -37,8 +37,8 @@ pub struct Registrar {
     hub: Arc<Hub>,
     /// The setting `password_changes_per_minute`.
     changes_per_minute: u32,
-    /// When the leaky bucket of each account's password changes will be empty.
-    changes: Mutex<HashMap<BareJid, Instant>>,
+    /// The recent password changes of each account.
+    changes: Mutex<HashMap<BareJid, LeakyBucket<Instant>>>,
 }
 
 impl Registrar {
@@ -94,14 +94,14 @@ impl Registrar {
     fn count_change(&self, account: &BareJid) -> Result<(), StanzaError> {
         let Some(interval) = MINUTE.checked_div(self.changes_per_minute) else { return Ok(()) };
         let (mut changes, now) = (self.changes.locked(), Instant::now());
-        changes.retain(|_, empty_at| *empty_at > now);
-        let empty_at = changes.entry(account.clone()).or_insert(now);
-        if *empty_at + interval > now + MINUTE {
+        changes.retain(|_, bucket| !bucket.is_empty(now));
+
+        let bucket = changes.entry(account.clone()).or_insert(LeakyBucket::new(now));
+        if !bucket.try_add(interval, MINUTE, now) {
             return Err(StanzaError::wait(
                 "the password was changed too often (`password_changes_per_minute`); try again in a minute",
             ));
         }
-        *empty_at += interval;
         Ok(())
     }
 }

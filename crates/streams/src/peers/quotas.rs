@@ -9,8 +9,8 @@ use std::time::Duration;
 use conclave_cluster::gateway::limits::registered_domain;
 use conclave_node::listeners::descriptors::{Descriptor, Purpose};
 use conclave_node::locks::Locked;
-use conclave_xmpp::BareJid;
 use conclave_xmpp::sasl::LoginSource;
+use conclave_xmpp::{BareJid, LeakyBucket};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep};
 
@@ -86,7 +86,7 @@ impl Quotas {
     }
 
     pub fn pace(&self, domain: BareJid) -> Arc<Pace> {
-        self.paces.get(registered_domain(&domain).to_owned(), || Pace(Mutex::new(Instant::now())))
+        self.paces.get(registered_domain(&domain).to_owned(), || Pace(Mutex::new(LeakyBucket::new(Instant::now()))))
     }
 }
 
@@ -121,15 +121,15 @@ impl Drop for Dialback {
     }
 }
 
-/// The time by which a domain's stanzas so far would have come at the allowed rate.
-pub(super) struct Pace(Mutex<Instant>);
+/// The rate limit of one domain's stanzas.
+pub(super) struct Pace(Mutex<LeakyBucket<Instant>>);
 
 impl Pace {
     /// Counts a stanza. If the domain is too fast, returns when its next one may be read.
     pub fn count(&self, now: Instant) -> Option<Instant> {
-        let mut due = self.0.locked();
-        *due = now.max(*due) + STANZA_INTERVAL;
-        (*due > now + BURST).then(|| *due - BURST)
+        let mut bucket = self.0.locked();
+        bucket.add(STANZA_INTERVAL, now);
+        bucket.overfull_until(BURST, now)
     }
 }
 

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
+use crate::LeakyBucket;
+
 /// The maximum number of buckets (about 2.5 MB). The emptiest bucket is evicted first, so a flood of new keys cannot reset a full
 /// bucket.
 const BUCKETS_MAX: usize = 32_768;
@@ -12,7 +14,7 @@ const BUCKETS_MAX: usize = 32_768;
 #[derive(Default)]
 pub struct Buckets {
     /// When each bucket will be empty, by the hash of its key. Colliding keys share a bucket, which merely fills sooner.
-    empty_at: BTreeMap<u64, Duration>,
+    empty_at: BTreeMap<u64, LeakyBucket<Duration>>,
     emptiest_first: BTreeSet<(Duration, u64)>,
     /// The amounts that do not drain. Each belongs to an open connection, which bounds their number.
     held: BTreeMap<u64, Duration>,
@@ -22,7 +24,7 @@ impl Buckets {
     /// The level of the bucket for `key`, expressed as the time that the bucket needs to drain.
     pub fn level(&self, key: impl Hash, now: Duration) -> Duration {
         let key = hashed(key);
-        self.empty_at.get(&key).map_or(Duration::ZERO, |at| at.saturating_sub(now))
+        self.empty_at.get(&key).map_or(Duration::ZERO, |bucket| bucket.level(now))
             + self.held.get(&key).copied().unwrap_or_default()
     }
 
@@ -36,17 +38,19 @@ impl Buckets {
     /// Raises the level of the bucket for `key` by `amount`, but not above `max`.
     pub fn add(&mut self, key: impl Hash, amount: Duration, max: Duration, now: Duration) {
         let key = hashed(key);
-        let before = self.empty_at.remove(&key).unwrap_or_default();
-        self.emptiest_first.remove(&(before, key));
+        let mut bucket = self.empty_at.remove(&key).unwrap_or_default();
+        self.emptiest_first.remove(&(bucket.empty_at(), key));
         while let Some(&(at, emptiest)) = self.emptiest_first.first()
             && (at <= now || self.empty_at.len() >= BUCKETS_MAX)
         {
             self.emptiest_first.pop_first();
             self.empty_at.remove(&emptiest);
         }
-        let at = (before.max(now) + amount).min(now + max);
-        self.empty_at.insert(key, at);
-        self.emptiest_first.insert((at, key));
+
+        bucket.add(amount, now);
+        bucket.cap(max, now);
+        self.empty_at.insert(key, bucket);
+        self.emptiest_first.insert((bucket.empty_at(), key));
     }
 }
 

@@ -4,8 +4,8 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
-use conclave_xmpp::StanzaError;
 use conclave_xmpp::timestamp::MINUTE_MS;
+use conclave_xmpp::{LeakyBucket, StanzaError};
 use tokio::time::timeout;
 
 use crate::locks::Locked;
@@ -22,8 +22,8 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 #[derive(Debug, Default)]
 pub(crate) struct ListLimit {
     running: tokio::sync::Mutex<()>,
-    /// When the bucket is empty, in milliseconds.
-    empty_at: Mutex<u64>,
+    /// In milliseconds.
+    bucket: Mutex<LeakyBucket<u64>>,
 }
 
 impl ListLimit {
@@ -36,19 +36,16 @@ impl ListLimit {
     }
 
     pub fn is_rested(&self, now: u64) -> bool {
-        now >= *self.empty_at.locked()
+        self.bucket.locked().is_empty(now)
     }
 
     fn count(&self, now: u64) -> Result<(), StanzaError> {
-        let mut empty_at = self.empty_at.locked();
-        let later = now.max(*empty_at) + COST_MS;
-        if later > now + MINUTE_MS {
+        if !self.bucket.locked().try_add(COST_MS, MINUTE_MS, now) {
             let text =
                 format!("an account gets at most {PER_MINUTE_MAX} lists a minute, of conversations or hits; try again later");
             return Err(StanzaError::wait(text));
         }
 
-        *empty_at = later;
         Ok(())
     }
 }
