@@ -1,10 +1,10 @@
-//! Creates directories durably, and measures free disk space.
+//! Creates directories durably, replaces files atomically, and measures free disk space.
 //!
 //! A power loss can remove a directory, including its synced files, unless its parent directory was synced too.
 
-use std::fs::{DirBuilder, File};
-use std::io;
-use std::os::unix::fs::DirBuilderExt as _;
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 /// Creates a directory and its missing parents with mode 0700, and syncs their names to disk. An existing directory is unchanged.
@@ -14,6 +14,40 @@ pub fn make(path: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(path)?;
     // Sync even if the directory existed: its creator may have crashed before the sync.
     parents.iter().take(missing + 1).try_for_each(|parent| File::open(parent)?.sync_all())
+}
+
+/// The mode that `File::create` uses. Only the umask restricts it.
+pub const DEFAULT_MODE: u32 = 0o666;
+
+/// What a power loss can do to a file that [`replace_file`] has written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Durability {
+    /// The new content survives.
+    Synced,
+    /// The file may be old, empty, cut short or missing.
+    Unsynced,
+}
+
+/// Replaces or creates a file through the temporary name `PATH.new`, so that no reader sees a part of `bytes`.
+pub fn replace_file(path: &Path, bytes: &[u8], mode: u32, durability: Durability) -> io::Result<()> {
+    let temporary = path.with_added_extension("new");
+    let mut file = File::options().write(true).create(true).truncate(true).mode(mode).open(&temporary)?;
+    file.write_all(bytes)?;
+
+    match durability {
+        Durability::Synced => {
+            file.sync_all()?;
+            fs::rename(&temporary, path)?;
+            sync_parent(path)
+        }
+        Durability::Unsynced => fs::rename(&temporary, path),
+    }
+}
+
+/// Syncs the directory that holds `path`. Until then, a power loss can undo a rename to `path`.
+pub fn sync_parent(path: &Path) -> io::Result<()> {
+    let parent = named(path.parent().unwrap_or(path));
+    File::open(parent)?.sync_all()
 }
 
 fn named(path: &Path) -> PathBuf {
@@ -54,4 +88,42 @@ pub fn check_room(dir: &Path, bytes: u64) -> io::Result<()> {
         return Err(io::Error::new(io::ErrorKind::StorageFull, what));
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use super::*;
+
+    #[test]
+    fn a_replaced_file_has_the_new_content_and_mode() {
+        for durability in [Durability::Synced, Durability::Unsynced] {
+            let dir = tempfile::tempdir().unwrap();
+            let path = dir.path().join("key.pem");
+            fs::write(&path, "the old content").unwrap();
+
+            replace_file(&path, b"new", 0o600, durability).unwrap();
+
+            assert_eq!(fs::read_to_string(&path).unwrap(), "new");
+            assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
+            assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1, "no temporary file stays");
+        }
+    }
+
+    #[test]
+    fn a_failed_replacement_keeps_the_old_content() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("key.pem");
+        fs::write(&path, "old").unwrap();
+        fs::create_dir(dir.path().join("key.pem.new")).unwrap();
+
+        assert!(replace_file(&path, b"new", DEFAULT_MODE, Durability::Synced).is_err());
+        assert_eq!(fs::read_to_string(&path).unwrap(), "old");
+    }
+
+    #[test]
+    fn the_parent_of_a_bare_name_is_the_working_directory() {
+        sync_parent(Path::new("links.csv")).unwrap();
+    }
 }

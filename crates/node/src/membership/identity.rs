@@ -3,12 +3,12 @@
 //! registers with meta.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use conclave_raft::NodeId;
+use conclave_raft::directory::{Durability, replace_file};
 use serde::{Deserialize, Serialize};
 
 use super::error::IdentityError;
@@ -204,15 +204,8 @@ fn read_json<T: for<'de> Deserialize<'de>>(path: &Path) -> Result<Option<T>, Ide
 
 /// Writes the file atomically, even across a power failure.
 fn write(path: &Path, text: &str) -> Result<(), IdentityError> {
-    let temporary = path.with_extension("new");
-    let written = || -> io::Result<()> {
-        let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&temporary, path)?;
-        path.parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all())
-    };
-    written().map_err(|cause| IdentityError::File("write", path.to_owned(), cause))
+    replace_file(path, text.as_bytes(), 0o600, Durability::Synced)
+        .map_err(|cause| IdentityError::File("write", path.to_owned(), cause))
 }
 
 #[cfg(test)]

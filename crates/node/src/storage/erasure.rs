@@ -4,8 +4,8 @@ mod peers;
 mod pressure;
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::{self, Write};
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -15,6 +15,7 @@ use conclave_cluster::erasure::{Cutoffs, Hold, HoldCause, Limit, TrashCalendar, 
 use conclave_cluster::meta::{Meta, ServiceSettings};
 use conclave_config::Settings;
 use conclave_muc::{ClockGaps, ClockTime, Service};
+use conclave_raft::directory::{DEFAULT_MODE, Durability, replace_file};
 use conclave_xmpp::Timestamp;
 use conclave_xmpp::timestamp::{DAY_MS, HOUR_MS};
 use tokio::sync::{Notify, watch};
@@ -325,12 +326,6 @@ fn read(path: &Path) -> UndoWindow {
 }
 
 fn write(path: &Path, window: &UndoWindow) -> io::Result<()> {
-    let unfinished = path.with_extension("new");
-    let mut file = File::create(&unfinished)?;
-    file.write_all(window.to_text().as_bytes())?;
-    file.sync_data()?;
-    fs::rename(unfinished, path)?;
-
-    // Otherwise a power loss could bring back an older window, which lacks the mildest limit.
-    path.parent().map_or(Ok(()), |dir| File::open(dir)?.sync_all())
+    // Without the syncs, a power loss could bring back an older window, which lacks the mildest limit.
+    replace_file(path, window.to_text().as_bytes(), DEFAULT_MODE, Durability::Synced)
 }

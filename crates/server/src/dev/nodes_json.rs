@@ -4,10 +4,11 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use conclave_raft::directory::{Durability, replace_file};
 use serde::Serialize;
 
+use super::DevError;
 use super::members::NodeLayout;
-use super::{DevError, write_file};
 use crate::admin::NodeStatus;
 
 #[derive(Serialize, Debug)]
@@ -50,12 +51,13 @@ impl DevNodeLine {
 
 /// Replaces `nodes.json` atomically, so that other programs never read a partial file.
 pub(super) fn write(dir: &Path, nodes: &[DevNodeLine]) -> Result<(), DevError> {
-    let (path, new) = (path(dir), dir.join("nodes.json.new"));
+    let path = path(dir);
     let failed = |cause| DevError::File(path.clone(), cause);
     let mut text = serde_json::to_string_pretty(nodes).map_err(|cause| failed(cause.into()))?;
     text.push('\n');
-    write_file(&new, &text, 0o644)?;
-    std::fs::rename(&new, &path).map_err(failed)
+
+    // A power loss ends the processes that the file lists.
+    replace_file(&path, text.as_bytes(), 0o644, Durability::Unsynced).map_err(failed)
 }
 
 /// Removes `nodes.json`, if it exists.

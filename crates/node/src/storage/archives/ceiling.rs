@@ -3,12 +3,13 @@
 //!
 //! The ceiling is at most a ninth above the archives' size, so it sinks with them. It ends when they are within the setting.
 
-use std::fs::{self, File};
-use std::io::{self, ErrorKind, Write};
+use std::fs;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use conclave_raft::directory::{self, DEFAULT_MODE, Durability};
 use tracing::warn;
 
 use crate::planted::{self, Bug};
@@ -135,14 +136,7 @@ impl Stored {
 }
 
 fn replace_file(dir: &Path, text: &str) -> io::Result<()> {
-    let path = dir.join(FILE);
-    let unfinished = path.with_extension("new");
-    let mut file = File::create(&unfinished)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()?;
-
-    fs::rename(unfinished, path)?;
-    File::open(dir)?.sync_all()
+    directory::replace_file(&dir.join(FILE), text.as_bytes(), DEFAULT_MODE, Durability::Synced)
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use conclave_cluster::Shard;
 use conclave_cluster::shard::trash::TrashedRoom;
 use conclave_muc::archive::{Archived, whole_archive};
 use conclave_raft::Pair;
+use conclave_raft::directory::{DEFAULT_MODE, Durability, replace_file};
 use conclave_xmpp::BareJid;
 use tracing::debug;
 
@@ -86,9 +87,7 @@ impl OwnerNames {
 
     fn rewrite(&self) -> io::Result<()> {
         let lines: String = self.owners.iter().map(line).collect();
-        let unfinished = self.path.with_extension("new");
-        fs::write(&unfinished, lines)?;
-        fs::rename(&unfinished, &self.path)
+        replace_file(&self.path, lines.as_bytes(), DEFAULT_MODE, Durability::Unsynced)
     }
 }
 

@@ -1,11 +1,12 @@
 //! The file in which the forwarder keeps its cursor. A crash leaves the old cursor or the new one.
 
-use std::fs::{self, File, TryLockError};
-use std::io::{self, Write};
+use std::fs::{File, TryLockError};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use conclave_config::read_lines;
+use conclave_raft::directory::{DEFAULT_MODE, Durability, replace_file};
 
 const FLAG: &str = "--cursor-file";
 
@@ -42,22 +43,14 @@ impl CursorFile {
     }
 
     pub fn save(&self, cursor: &str) -> Result<(), String> {
-        self.replace(cursor).map_err(|cause| format!("`{FLAG}`: cannot write {}: {cause}", self.path.display()))
+        let line = format!("{cursor}\n");
+        let saved = replace_file(&self.path, line.as_bytes(), DEFAULT_MODE, Durability::Synced);
+        saved.map_err(|cause| format!("`{FLAG}`: cannot write {}: {cause}", self.path.display()))
     }
 
     /// Renews the time of the file, so that its age tells a stuck forwarder from a quiet feed.
     pub fn touch(&self, cursor: &str) -> Result<(), String> {
         File::open(&self.path).and_then(|file| file.set_modified(SystemTime::now())).or_else(|_| self.save(cursor))
-    }
-
-    fn replace(&self, cursor: &str) -> io::Result<()> {
-        let unfinished = with_suffix(&self.path, ".new");
-        let mut file = File::create(&unfinished)?;
-        writeln!(file, "{cursor}")?;
-        file.sync_all()?;
-
-        fs::rename(&unfinished, &self.path)?;
-        File::open(self.path.parent().unwrap_or(&self.path))?.sync_all()
     }
 }
 
@@ -69,6 +62,8 @@ pub(super) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]
