@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 use conclave_cluster::clocks::{self, Clocks};
 use conclave_muc::ClockGaps;
+use conclave_raft::directory::{DEFAULT_MODE, Durability, replace_file};
 use conclave_xmpp::Timestamp;
 use tokio::sync::watch;
 use tracing::{debug, warn};
@@ -133,15 +134,12 @@ impl Time {
             return;
         }
         self.saved_ms.store(now_ms, Ordering::Relaxed);
-        let (file, new) = (self.file.clone(), self.file.with_extension("new"));
+        let file = self.file.clone();
         let gaps: String = self.gaps.borrow().as_slice().iter().map(|gap| format!("{} {}\n", gap.start, gap.end)).collect();
-        let save = move || {
-            std::fs::write(&new, format!("{now}\n{gaps}"))?;
-            if is_alone {
-                std::fs::File::open(&new)?.sync_data()?;
-            }
-            std::fs::rename(&new, file)
-        };
+        let text = format!("{now}\n{gaps}");
+
+        let durability = if is_alone { Durability::Synced } else { Durability::Unsynced };
+        let save = move || replace_file(&file, text.as_bytes(), DEFAULT_MODE, durability);
         if let Ok(Err(cause)) = tokio::task::spawn_blocking(save).await {
             debug!("cannot save the time in {}: {cause}", self.file.display());
         }

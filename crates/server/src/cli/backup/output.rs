@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use conclave_config::Need;
 use conclave_node::storage::backup::{BackupHeader, BackupReader, Contents, begins_like_backup};
+use conclave_raft::directory::sync_parent;
 use conclave_xmpp::Timestamp;
 
 use super::{is_standard, no_terminal, refused};
@@ -55,6 +56,9 @@ impl Output {
         let date = Timestamp(time.saturating_mul(1000)).to_string().replace(['-', ':'], "").replace(".000", "");
         let dated = with_suffix(path, &format!(".{date}"));
         file.sync().and_then(|()| fs::rename(&path, &dated)).map_err(|cause| refused(failed(&self.name, &cause)))?;
+
+        // Otherwise a power loss could undo this rename but keep the next one, which would replace the earlier backup.
+        sync_parent(&dated).map_err(|cause| refused(failed(&self.name, &cause)))?;
 
         complain(&format!("the earlier backup stays as {}, because {reason}", dated.display()));
         Ok(())

@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
 use std::path::Path;
 
+use conclave_raft::directory::sync_parent;
 use conclave_xmpp::Timestamp;
 use csv::{ByteRecord, QuoteStyle, ReaderBuilder, Terminator, Writer, WriterBuilder};
 use tempfile::NamedTempFile;
@@ -63,6 +64,9 @@ impl SavedLinks {
         let mut file = LinkFile(writer);
         file.sync()?;
         temporary.persist(path)?;
+
+        // Otherwise a power loss could bring back the old file, and lose links that the node cannot show again.
+        sync_parent(path)?;
         Ok(file)
     }
 }
