@@ -23,6 +23,7 @@ pub mod locks;
 pub mod loopback;
 pub mod membership;
 pub mod node;
+pub mod peer_calls;
 #[cfg(not(debug_assertions))]
 mod planted;
 #[cfg(debug_assertions)]
@@ -31,6 +32,7 @@ mod rare_events;
 pub mod seed;
 pub mod sessions;
 pub mod shards;
+pub mod start_gate;
 pub mod storage;
 pub mod telemetry;
 pub mod ticks;

@@ -149,7 +149,7 @@ fn no_rule_of_a_room_is_in_a_crate_with_io() {
 
 /// The top-level modules of `node`, lowest layer first. A module may import its own layer and the lower ones.
 const NODE_LAYERS: &[&[&str]] = &[
-    &["listeners", "locks", "rare_events", "loopback", "planted", "seed", "tasks", "ticks", "vital"],
+    &["listeners", "locks", "rare_events", "loopback", "peer_calls", "planted", "seed", "start_gate", "tasks", "ticks", "vital"],
     &["telemetry"],
     &["membership"],
     &["accounts"],

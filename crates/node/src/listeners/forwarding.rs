@@ -1,8 +1,9 @@
 //! Both ends of `proto/gateway.proto`: a node copies the bytes of a component or of another server to and from the gateway.
 
+use crate::start_gate::StartGate;
 use crate::tasks;
 use std::net::SocketAddr;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_raft::{NodeId, RaftNode};
@@ -58,7 +59,7 @@ type Take = Box<dyn Fn(Forwarded) -> bool + Send + Sync>;
 /// The gRPC service, and its client. Cheap to clone.
 #[derive(Clone)]
 pub struct Forwarding {
-    take: Arc<OnceLock<Take>>,
+    take: Arc<StartGate<Take>>,
     calls: Arc<Semaphore>,
 }
 
@@ -75,7 +76,7 @@ impl Forwarding {
 
     /// Hands the connections that other nodes forward to `take`, which says whether it serves them. Call this once.
     pub fn open(&self, take: impl Fn(Forwarded) -> bool + Send + Sync + 'static) {
-        self.take.get_or_init(|| Box::new(take));
+        self.take.open(Box::new(take));
     }
 
     /// Asks the node `gateway` to take a connection. Nothing is read from it yet, so the caller can retry at another node.
@@ -121,7 +122,7 @@ impl Gateway for Forwarding {
     type ForwardStream = BoxStream<'static, Result<Chunk, Status>>;
 
     async fn forward(&self, request: Request<Streaming<Chunk>>) -> Result<Response<Self::ForwardStream>, Status> {
-        let take = self.take.get().ok_or_else(|| Status::unavailable("the node is starting"))?;
+        let take = self.take.get()?;
         let mut received = request.into_inner();
         let read = |arrival: wire::Arrival| Some((arrival.listener?.try_into().ok()?, arrival.address.parse().ok()?));
         let arrival = received.message().await?.and_then(|first| read(first.arrival?));

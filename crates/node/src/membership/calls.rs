@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use conclave_cluster::Incarnation;
 use conclave_cluster::meta::MetaRequest;
 use conclave_cluster::wire::meta as codec;
-use conclave_raft::{Caller, Channel, GroupId, NodeId, RaftNode};
+use conclave_raft::{Caller, GroupId};
 use tonic::{Request, Response, Status};
 
 use super::decisions::{Outcome, decide};
@@ -17,15 +17,10 @@ pub(super) mod wire {
 }
 
 use wire::ask_reply;
-use wire::meta_client::MetaClient;
+pub(super) use wire::meta_client::MetaClient;
 
 use crate::locks::Locked;
 pub(super) use wire::meta_server::MetaServer;
-
-/// A gRPC client for the meta service of `node`; `None` if that node is not a peer.
-pub(super) fn client(raft: &RaftNode, node: NodeId) -> Option<MetaClient<Channel>> {
-    Some(MetaClient::new(raft.channel(node)?))
-}
 
 /// The gRPC service for meta. It answers `unavailable` until `open` is called.
 #[derive(Clone, Default)]

@@ -11,11 +11,12 @@ use std::time::Duration;
 
 use conclave_cluster::meta::Acquaintance;
 use conclave_raft::{PeerState, PeerStatus};
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tracing::info;
 
-use super::calls::{self, wire};
+use super::calls::{MetaClient, wire};
 use super::{Inner, number_of};
+use crate::peer_calls::call;
 
 /// The minimum pause between two rounds of asking the peers for their lists of nodes.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -52,10 +53,10 @@ async fn ask_all(inner: &Inner) {
         peer.state == PeerState::Connected && number_of(peer.node).is_some_and(|node| !meta.topology().is_gone(node))
     };
     for peer in inner.raft.peers().into_iter().filter(is_asked) {
-        let Some(mut client) = calls::client(&inner.raft, peer.node) else { continue };
+        let send = async |channel| MetaClient::new(channel).nodes(wire::NodesRequest::default()).await;
         // Skip a peer that does not answer. Other peers may list the same nodes, and the next call asks this peer again.
-        if let Ok(Ok(reply)) = timeout(ANSWER_MAX, client.nodes(wire::NodesRequest::default())).await {
-            answers.push(read(reply.into_inner()));
+        if let Ok(reply) = call(&inner.raft, peer.node, ANSWER_MAX, send).await {
+            answers.push(read(reply));
         }
     }
     let meta = inner.meta();

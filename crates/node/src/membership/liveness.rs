@@ -8,13 +8,14 @@ use conclave_cluster::Incarnation;
 use conclave_cluster::meta::{DeathCause, EndReason, LivenessLimits, Meta, MetaRequest};
 use conclave_raft::{Leader, NodeId, PeerState};
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout_at};
 use tracing::{info, warn};
 
-use super::calls::{self, wire};
+use super::calls::{MetaClient, wire};
 use super::decisions::{Outcome, decide};
 use super::{Inner, number_of, raft_id};
 use crate::locks::Locked;
+use crate::peer_calls::call;
 use crate::ticks;
 
 /// How often the leader of meta looks for nodes whose heartbeats have stopped.
@@ -30,10 +31,11 @@ pub(super) async fn tell(inner: Arc<Inner>) {
     let mut timer = HeartbeatTimer::new(&inner);
     loop {
         timer.beat(&inner).await;
-        let incarnation = inner.me.borrow().number;
-        for mut client in possible_leaders(&inner).into_iter().filter_map(|node| calls::client(&inner.raft, node)) {
+        let request = wire::AliveRequest { incarnation: inner.me.borrow().number };
+        for node in possible_leaders(&inner) {
+            let reply = call(&inner.raft, node, ANSWER_MAX, async move |channel| MetaClient::new(channel).alive(request).await);
             // Ignore a failure: Raft itself detects an unresponsive leader.
-            inner.spawn(async move { drop(timeout(ANSWER_MAX, client.alive(wire::AliveRequest { incarnation })).await) });
+            inner.spawn(async move { drop(reply.await) });
         }
     }
 }

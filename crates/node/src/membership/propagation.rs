@@ -7,10 +7,11 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::timeout;
 
-use super::calls::{self, wire};
+use super::calls::{MetaClient, wire};
 use super::leader_duties::reached;
-use super::{Cluster, Inner, raft_id};
+use super::{Cluster, Inner};
 use crate::locks::Locked;
+use crate::peer_calls::call;
 
 /// How long a change waits for a peer. A sound one needs a sync and a round trip.
 const WAIT_MAX: Duration = Duration::from_secs(2);
@@ -37,8 +38,8 @@ pub(super) async fn wait_until_applied(inner: &Arc<Inner>, applied: u64) {
 }
 
 async fn wait_for_peer(inner: &Arc<Inner>, node: u32, applied: u64) {
-    let Some(mut client) = calls::client(&inner.raft, raft_id(node)) else { return };
-    let mut answer = Box::pin(async move { client.nodes(wire::NodesRequest { applied }).await });
+    let send = async move |channel| MetaClient::new(channel).nodes(wire::NodesRequest { applied }).await;
+    let mut answer = Box::pin(call(&inner.raft, node, WAIT_MAX + SKIP_MAX, send));
     if timeout(WAIT_MAX, &mut answer).await.is_ok() {
         return;
     }
@@ -46,7 +47,7 @@ async fn wait_for_peer(inner: &Arc<Inner>, node: u32, applied: u64) {
     if inner.lagging.locked().insert(node) {
         let shared = inner.clone();
         inner.spawn(async move {
-            let _ = timeout(SKIP_MAX, answer).await;
+            let _ = answer.await;
             shared.lagging.locked().remove(&node);
         });
     }

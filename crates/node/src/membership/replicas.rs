@@ -8,11 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_raft::{Applied, Group, GroupId, GroupStartError, Leader, NodeId, RaftNode};
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tracing::{info, warn};
 
-use super::calls::{self, wire};
+use super::calls::{MetaClient, wire};
 use super::{Inner, META, group_of, leader_duties, raft_id};
+use crate::peer_calls::call;
 
 /// The timeout for asking a leader for its group's members.
 const ANSWER_MAX: Duration = Duration::from_secs(1);
@@ -109,10 +110,9 @@ async fn let_go(inner: &Inner, group: GroupId) -> bool {
     let placement = shard.and_then(|shard| meta.topology().placement(shard));
     let voters = placement.iter().flat_map(|placement| &placement.voters).map(|node| raft_id(*node));
     for node in named.into_iter().chain(voters).filter(|node| *node != inner.raft.id()) {
-        let Some(mut client) = calls::client(&inner.raft, node) else { continue };
-        let answer = timeout(ANSWER_MAX, client.members(wire::MembersRequest { group: group.0 })).await;
-        let Ok(Ok(reply)) = answer else { continue };
-        let reply = reply.into_inner();
+        let request = wire::MembersRequest { group: group.0 };
+        let send = async move |channel| MetaClient::new(channel).members(request).await;
+        let Ok(reply) = call(&inner.raft, node, ANSWER_MAX, send).await else { continue };
         if reply.leads {
             return !reply.nodes.contains(&inner.raft.id().0);
         }

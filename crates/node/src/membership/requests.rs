@@ -6,11 +6,12 @@ use std::time::Duration;
 use conclave_cluster::meta::{MetaDone, MetaRequest};
 use conclave_cluster::wire::meta as codec;
 use conclave_raft::{Leader, NodeId};
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
-use super::calls::wire;
+use super::calls::{MetaClient, wire};
 use super::decisions::{Outcome, decide};
 use super::{Inner, MetaError};
+use crate::peer_calls::{CallError, call};
 
 /// The pause before a request to meta is retried. Most failures are due to an election, which takes about 20 ms or more.
 const PAUSE: Duration = Duration::from_millis(20);
@@ -98,20 +99,17 @@ async fn attempt(inner: &Inner, request: &MetaRequest, asked: Option<NodeId>) ->
     match asked {
         None => Outcome::NotLeader(None),
         Some(node) if node == inner.raft.id() => decide(inner, request).await,
-        Some(node) => match timeout(ANSWER_MAX, call(inner, request, node)).await {
-            Ok(outcome) => outcome,
-            Err(_) => Outcome::Unknown(format!("the request to node {node} timed out")),
-        },
+        Some(node) => ask_peer(inner, request, node).await,
     }
 }
 
-async fn call(inner: &Inner, request: &MetaRequest, node: NodeId) -> Outcome {
-    let Some(mut client) = super::calls::client(&inner.raft, node) else {
-        return Outcome::Unknown(format!("node {node} is not a known peer"));
-    };
-    match client.ask(wire::AskRequest { request: codec::encode_request(request) }).await {
-        Ok(reply) => read(reply.into_inner()),
-        Err(status) => Outcome::Unknown(status.message().to_owned()),
+async fn ask_peer(inner: &Inner, request: &MetaRequest, node: NodeId) -> Outcome {
+    let request = wire::AskRequest { request: codec::encode_request(request) };
+    match call(&inner.raft, node, ANSWER_MAX, async move |channel| MetaClient::new(channel).ask(request).await).await {
+        Ok(reply) => read(reply),
+        Err(CallError::UnknownPeer) => Outcome::Unknown(format!("node {node} is not a known peer")),
+        Err(CallError::TimedOut) => Outcome::Unknown(format!("the request to node {node} timed out")),
+        Err(CallError::Failed(status)) => Outcome::Unknown(status.message().to_owned()),
     }
 }
 

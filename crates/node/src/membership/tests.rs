@@ -1,5 +1,6 @@
 //! Whole clusters in one process, on loopback.
 
+mod failed_calls;
 mod loopback_cluster;
 mod propagation;
 mod removals;

@@ -9,12 +9,13 @@ use std::time::Duration;
 use conclave_cluster::wholeness::{GroupReplicas, ReplicaReport, Wholeness};
 use conclave_raft::{NodeId, RaftNode};
 use futures_util::future::join_all;
-use tokio::time::timeout;
 use tonic::{Request, Response, Status};
 
 use crate::membership::{Cluster, ReplicaGuard, number_of, raft_id};
+use crate::peer_calls::call;
 use crate::planted::{self, Bug};
 use crate::shards::shard_task::Replicas;
+use crate::start_gate::starting;
 use crate::storage::archives::{ArchiveState, Archives};
 use crate::storage::files::{FilesService, MissingFiles};
 use crate::storage::inventory_wire as wire;
@@ -46,11 +47,8 @@ impl Inventories {
             return self.local(request).await;
         }
 
-        let Some(channel) = raft.channel(raft_id(node)) else { return NodeInventory::default() };
-        match timeout(ANSWER_MAX, InventoryClient::new(channel).report(request)).await {
-            Ok(Ok(reply)) => reply.into_inner(),
-            Ok(Err(_)) | Err(_) => NodeInventory::default(),
-        }
+        let send = async move |channel| InventoryClient::new(channel).report(request).await;
+        call(raft, node, ANSWER_MAX, send).await.unwrap_or_default()
     }
 
     /// From now on, voters leave and homes move only when the other replicas have their data.
@@ -207,6 +205,6 @@ impl wire::inventory_server::Inventory for Inventories {
     }
 
     async fn capacity(&self, _: Request<wire::CapacityRequest>) -> Result<Response<wire::NodeCapacity>, Status> {
-        self.local_capacity().await.map(Response::new).ok_or_else(|| Status::unavailable("the node is starting"))
+        self.local_capacity().await.map(Response::new).ok_or_else(starting)
     }
 }

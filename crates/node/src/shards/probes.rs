@@ -14,16 +14,17 @@ use std::time::Duration;
 
 use conclave_cluster::copy_pace::COMMIT_SLOW;
 use conclave_muc::ClockGaps;
-use conclave_raft::{Caller, NodeId};
+use conclave_raft::Caller;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::watch;
-use tokio::time::{sleep_until, timeout, timeout_at};
+use tokio::time::{sleep_until, timeout_at};
 use tonic::{Request, Response, Status};
 use tracing::trace;
 
 use crate::locks::Locked;
 use crate::membership::{Cluster, WeakCluster, number_of, raft_id};
+use crate::peer_calls::call;
 use crate::shards::shard_task::Replicas;
 use crate::storage::archives::Archives;
 use crate::telemetry::alarms::{Alarm, Alarms};
@@ -274,24 +275,19 @@ fn offsets(reports: &BTreeMap<u32, Report>) -> PeerOffsets {
     PeerOffsets { settled: of(false), new: of(true) }
 }
 
-fn client(cluster: &Cluster, node: u32) -> Option<ProbeClient<conclave_raft::Channel>> {
-    cluster.raft().channel(NodeId(node.into())).map(ProbeClient::new)
-}
-
 async fn probe(cluster: &Cluster, node: u32) -> (u32, Option<Report>) {
     let request = wire::ReportRequest { unreached: addresses::unreached(cluster.raft()) };
     let sent = ticks::monotonic_ms();
-    let reply = timeout(ANSWER_MAX, async { client(cluster, node)?.report(request).await.ok() }).await;
+    let reply =
+        call(cluster.raft(), node, ANSWER_MAX, async move |channel| ProbeClient::new(channel).report(request).await).await;
     let round_trip = ticks::monotonic_ms() - sent;
     trace!(peer = node, round_trip_ms = round_trip, "a probe has ended");
-    // Discard a reply that took longer than `ANSWER_MAX`. `timeout` alone is not enough: after this process was suspended, it can
-    // return a late reply.
-    let reply = reply.ok().flatten().filter(|_| u128::from(round_trip.unsigned_abs()) <= ANSWER_MAX.as_millis());
+    // Discard a reply that took longer than `ANSWER_MAX`. The timeout alone is not enough: after this process was suspended, the
+    // call can return a late reply.
+    let reply = reply.ok().filter(|_| u128::from(round_trip.unsigned_abs()) <= ANSWER_MAX.as_millis());
 
     let mut scores = cluster.scoreboard().scores.locked();
-    let Some(wire::ReportReply { time_ms, has_new_clock, disk_full, disk_low, commits_slowly, score, addresses }) =
-        reply.map(Response::into_inner)
-    else {
+    let Some(wire::ReportReply { time_ms, has_new_clock, disk_full, disk_low, commits_slowly, score, addresses }) = reply else {
         scores.unanswered(node, ticks::elapsed());
         return (node, None);
     };

@@ -14,15 +14,15 @@ use std::time::{Duration, UNIX_EPOCH};
 use conclave_node::Node;
 use conclave_node::accounts::source_health::{self, LoginProbe};
 use conclave_node::locks::Locked;
+use conclave_node::peer_calls::{CallError, call, call_all};
 use conclave_node::sessions::gateway_state::GatewayStatus;
 use conclave_node::shards::probes::Probes;
+use conclave_node::start_gate::StartGate;
 use conclave_node::storage::space;
 use conclave_node::telemetry::about::{EVENTS_MAX, NodeEvent};
 use conclave_node::ticks::wall_clock;
 use conclave_raft::{Group, GroupId, NodeId, RaftNode};
-use futures_util::future::join_all;
 use rustix::fs::statvfs;
-use tokio::time::timeout;
 use tonic::{Code, Request, Response, Status};
 
 use super::cluster::{Behind, GroupLine, NodeFigures, ScoreFigures};
@@ -53,35 +53,33 @@ pub struct StandingService(Arc<Answering>);
 
 #[derive(Default)]
 struct Answering {
-    raft: OnceLock<RaftNode>,
+    raft: StartGate<RaftNode>,
     /// Weak, because the node owns this service.
-    node: OnceLock<Weak<Node>>,
+    node: StartGate<Weak<Node>>,
     readiness: OnceLock<readiness::Report>,
 }
 
 impl StandingService {
     /// Starts reporting the node's Raft groups.
     pub fn open(&self, raft: &RaftNode) {
-        // Cannot fail: this is called once.
-        let _ = self.0.raft.set(raft.clone());
+        self.0.raft.open(raft.clone());
     }
 
     /// Starts reporting the node's statistics (`NodeFigures`) and events.
     pub fn know(&self, node: &Arc<Node>) {
-        // Cannot fail: this is called once.
-        let _ = self.0.node.set(Arc::downgrade(node));
+        self.0.node.open(Arc::downgrade(node));
     }
 
     /// The running node; `None` before it has started and after it was dropped.
     pub fn node(&self) -> Option<Arc<Node>> {
-        self.0.node.get().and_then(Weak::upgrade)
+        self.0.node.upgrade().ok()
     }
 }
 
 #[tonic::async_trait]
 impl wire::standing_server::Standing for StandingService {
     async fn groups(&self, _: Request<wire::GroupsRequest>) -> Result<Response<wire::GroupsReply>, Status> {
-        let raft = self.0.raft.get().ok_or_else(|| Status::unavailable("the node is starting"))?;
+        let raft = self.0.raft.get()?;
         let figures = match self.node() {
             Some(node) => Some(NodeFigures::of(&node).await.into()),
             None => None,
@@ -90,31 +88,31 @@ impl wire::standing_server::Standing for StandingService {
     }
 
     async fn events(&self, request: Request<wire::EventsRequest>) -> Result<Response<wire::EventsReply>, Status> {
-        let node = self.node().ok_or_else(|| Status::unavailable("the node is starting"))?;
+        let node = self.0.node.upgrade()?;
         let most = usize::try_from(request.into_inner().most).unwrap_or(EVENTS_MAX);
         Ok(Response::new(wire::EventsReply { events: node.about.newest(most).into_iter().map(wire::Event::from).collect() }))
     }
 
     async fn undrain(&self, request: Request<wire::UndrainRequest>) -> Result<Response<wire::UndrainReply>, Status> {
-        let node = self.node().ok_or_else(|| Status::unavailable("the node is starting"))?;
+        let node = self.0.node.upgrade()?;
         undrain::obey(&node, request.into_inner().incarnation).map_err(Status::failed_precondition)?;
         Ok(Response::new(wire::UndrainReply {}))
     }
 
     async fn view(&self, _: Request<wire::ViewRequest>) -> Result<Response<wire::ViewReply>, Status> {
-        let node = self.node().ok_or_else(|| Status::unavailable("the node is starting"))?;
+        let node = self.0.node.upgrade()?;
         let status = serde_json::to_vec(&own_view(&node).await).map_err(|error| Status::internal(error.to_string()))?;
         Ok(Response::new(wire::ViewReply { status }))
     }
 
     async fn try_disks(&self, request: Request<wire::TryDisksRequest>) -> Result<Response<wire::TryDisksReply>, Status> {
-        let node = self.node().ok_or_else(|| Status::unavailable("the node is starting"))?;
+        let node = self.0.node.upgrade()?;
         let hung = Probes::try_disks(&node.cluster, &request.get_ref().nodes).await;
         Ok(Response::new(wire::TryDisksReply { hung }))
     }
 
     async fn parked(&self, request: Request<wire::ParkedRequest>) -> Result<Response<wire::ParkedReply>, Status> {
-        let node = self.node().ok_or_else(|| Status::unavailable("the node is starting"))?;
+        let node = self.0.node.upgrade()?;
         Ok(Response::new(parked::answer(&node, request.get_ref())))
     }
 
@@ -136,9 +134,9 @@ pub struct Gathered {
 pub async fn gather(raft: &RaftNode) -> Gathered {
     let mut nodes: BTreeMap<u32, Option<NodeFigures>> = number(raft.id().0).map(|me| (me, None)).into_iter().collect();
     let mut groups: BTreeMap<u32, GroupLine> = led(raft).into_iter().filter_map(|group| line(raft.id(), group)).collect();
-    let asked = raft.peers().into_iter().map(|peer| async move { (peer.node, ask(raft, peer.node, ANSWER_MAX).await) });
-    for (node, reply) in join_all(asked).await {
-        let Some(reply) = reply else { continue };
+    let send = async |channel| StandingClient::new(channel).groups(wire::GroupsRequest {}).await;
+    for (node, reply) in call_all(raft, &peer_ids(raft), ANSWER_MAX, send).await {
+        let Ok(reply) = reply else { continue };
         nodes.extend(number(node.0).map(|node| (node, reply.figures.map(NodeFigures::from))));
         groups.extend(reply.groups.into_iter().filter_map(|group| line(node, group)));
     }
@@ -147,46 +145,43 @@ pub async fn gather(raft: &RaftNode) -> Gathered {
 
 /// Whether `node` answers a request for its state before the timeout `within` expires.
 pub async fn answers(raft: &RaftNode, node: u32, within: Duration) -> bool {
-    ask(raft, NodeId(node.into()), within).await.is_some()
+    call(raft, node, within, async |channel| StandingClient::new(channel).groups(wire::GroupsRequest {}).await).await.is_ok()
 }
 
-async fn ask(raft: &RaftNode, node: NodeId, within: Duration) -> Option<wire::GroupsReply> {
-    let mut client = StandingClient::new(raft.channel(node)?);
-    Some(timeout(within, client.groups(wire::GroupsRequest {})).await.ok()?.ok()?.into_inner())
+fn peer_ids(raft: &RaftNode) -> Vec<NodeId> {
+    raft.peers().into_iter().map(|peer| peer.node).collect()
 }
 
 /// Asks another node to end its drain.
 pub(super) async fn undrain(raft: &RaftNode, node: u32, incarnation: u32) -> Result<(), String> {
     let silent =
         |why: &str| format!("node {node} has not confirmed the request ({why}); check `conclave cluster status`, and retry");
-    let mut client = StandingClient::new(raft.channel(NodeId(node.into())).ok_or_else(|| silent("it is not a known peer"))?);
-    let reply = timeout(UNDRAIN_MAX, client.undrain(wire::UndrainRequest { incarnation })).await;
-    reply.map_err(|_| silent("timed out"))?.map(drop).map_err(|status| match status.code() {
-        Code::FailedPrecondition => status.message().to_owned(),
-        _ => silent(status.message()),
-    })
+
+    let send = async move |channel| StandingClient::new(channel).undrain(wire::UndrainRequest { incarnation }).await;
+    match call(raft, node, UNDRAIN_MAX, send).await {
+        Ok(_) => Ok(()),
+        Err(CallError::UnknownPeer) => Err(silent("it is not a known peer")),
+        Err(CallError::TimedOut) => Err(silent("timed out")),
+        Err(CallError::Failed(status)) if status.code() == Code::FailedPrecondition => Err(status.message().to_owned()),
+        Err(CallError::Failed(status)) => Err(silent(status.message())),
+    }
 }
 
 /// Asks each other node for up to `most` of its newest events. Returns the events, and the nodes for which the request failed.
 pub async fn gather_events(raft: &RaftNode, most: u32) -> (Vec<NodeEvent>, BTreeSet<u32>) {
-    let asked = raft.peers().into_iter().map(|peer| async move { (peer.node, ask_events(raft, peer.node, most).await) });
+    let send = async move |channel| StandingClient::new(channel).events(wire::EventsRequest { most }).await;
     let (mut all, mut missing) = (Vec::new(), BTreeSet::new());
-    for (node, events) in join_all(asked).await {
+    for (node, reply) in call_all(raft, &peer_ids(raft), ANSWER_MAX, send).await {
         let Some(node) = number(node.0) else { continue };
-        match events {
+        match reply {
             // Bound the memory use: a peer of a newer version may send more than `EVENTS_MAX` events.
-            Some(events) => all.extend(events.into_iter().take(EVENTS_MAX).map(|event| event.seen_by(node))),
-            None => {
+            Ok(reply) => all.extend(reply.events.into_iter().take(EVENTS_MAX).map(|event| event.seen_by(node))),
+            Err(_) => {
                 missing.insert(node);
             }
         }
     }
     (all, missing)
-}
-
-async fn ask_events(raft: &RaftNode, node: NodeId, most: u32) -> Option<Vec<wire::Event>> {
-    let mut client = StandingClient::new(raft.channel(node)?);
-    Some(timeout(ANSWER_MAX, client.events(wire::EventsRequest { most })).await.ok()?.ok()?.into_inner().events)
 }
 
 impl NodeFigures {

@@ -10,18 +10,17 @@ use conclave_cluster::journal::fetch::{ANSWER_MAX, FetchDriver, FetchOutput, Fet
 use conclave_cluster::journal::holder;
 use conclave_cluster::meta::Meta;
 use conclave_cluster::wire::journal::decode_snapshot;
-use conclave_raft::{Channel, NodeId, Progress, RaftNode, TrackedChannel};
+use conclave_raft::{NodeId, Progress, RaftNode, TrackedChannel};
 use conclave_xmpp::{BareJid, Session};
 use futures_util::StreamExt;
-use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::watch;
-use tokio::time::timeout;
 use tonic::Status;
 
 use super::standby::Standby;
 use super::wire::keeper_client::KeeperClient;
 use super::{MESSAGE_BYTES_MAX, wire};
+use crate::peer_calls::{call, call_all};
 use crate::ticks;
 
 /// Timeout for asking the other nodes how many stanzas they handled for an ended session (XEP-0198). It allows a few round trips
@@ -63,17 +62,11 @@ impl Peers {
         entries.map(|(own, other)| holder::StandbyRisk::of(&own.location, &other.location, has_low_score)).unwrap_or_default()
     }
 
-    pub(super) fn client(&self, node: u32) -> Result<KeeperClient<Channel>, Status> {
-        Ok(KeeperClient::new(self.channel(node)?))
-    }
-
     /// A gRPC client for long messages. It reports each transferred chunk to `progress`.
     pub(super) fn tracked_client(&self, node: u32, progress: &Progress) -> Result<KeeperClient<TrackedChannel>, Status> {
-        Ok(KeeperClient::new(progress.track(self.channel(node)?)).max_decoding_message_size(MESSAGE_BYTES_MAX))
-    }
-
-    fn channel(&self, node: u32) -> Result<Channel, Status> {
-        self.raft.channel(NodeId(node.into())).ok_or_else(|| Status::not_found("the target node is not a known peer"))
+        let channel = self.raft.channel(NodeId(node.into()));
+        let channel = channel.ok_or_else(|| Status::not_found("the target node is not a known peer"))?;
+        Ok(KeeperClient::new(progress.track(channel)).max_decoding_message_size(MESSAGE_BYTES_MAX))
     }
 
     /// Fetches a session snapshot from its holder or from that node's standby.
@@ -96,15 +89,11 @@ impl Peers {
     pub(super) async fn copies_of(&self, holder: u32) -> Vec<Option<Vec<u64>>> {
         let me = self.me.borrow().node;
         let lives = self.meta.borrow().topology().incarnations();
-        let others = lives.nodes().filter(|node| ![me, holder].contains(node));
+        let others: Vec<u32> = lives.nodes().filter(|node| ![me, holder].contains(node)).collect();
 
-        let ask = |node| async move {
-            let mut client = self.client(node).ok()?;
-            let copies = timeout(ANSWER_MAX, client.list(wire::Holder { node: holder })).await.ok()?.ok()?;
-            Some(copies.into_inner().sessions)
-        };
-        let calls: Vec<_> = others.map(ask).collect();
-        join_all(calls).await
+        let send = async move |channel| KeeperClient::new(channel).list(wire::Holder { node: holder }).await;
+        let replies = call_all(&self.raft, &others, ANSWER_MAX, send).await;
+        replies.into_iter().map(|(_, reply)| reply.ok().map(|copies| copies.sessions)).collect()
     }
 
     /// Asks the other nodes for an ended session's XEP-0198 count: how many of the client's stanzas the server has handled.
@@ -112,16 +101,18 @@ impl Peers {
     pub async fn handled(&self, session: u64) -> Option<u64> {
         let me = self.me.borrow().node;
         let others: Vec<u32> = self.meta.borrow().topology().incarnations().nodes().filter(|node| *node != me).collect();
-        let ask = |node| async move { self.client(node).ok()?.count(wire::Ended { session }).await.ok()?.into_inner().handled };
+        let ask = |node: u32| async move {
+            let send = async move |channel| KeeperClient::new(channel).count(wire::Ended { session }).await;
+            call(&self.raft, node, COUNT_MAX, send).await.ok()?.handled
+        };
         let mut counts = others.into_iter().map(ask).collect::<FuturesUnordered<_>>().filter_map(ready);
-        timeout(COUNT_MAX, counts.next()).await.ok()?
+        counts.next().await
     }
 
     /// Asks `node` to end a parked session of `account`. Returns whether it has confirmed that.
     pub(super) async fn evict(&self, node: u32, account: &BareJid) -> bool {
-        let Ok(mut client) = self.client(node) else { return false };
         let eviction = wire::Eviction { account: account.to_string() };
-        matches!(timeout(ANSWER_MAX, client.evict(eviction)).await, Ok(Ok(_)))
+        call(&self.raft, node, ANSWER_MAX, async move |channel| KeeperClient::new(channel).evict(eviction).await).await.is_ok()
     }
 
     /// Returns `None` if the node gives no readable answer.

@@ -7,7 +7,9 @@ use tokio::time::{Instant, timeout};
 use tracing::warn;
 
 use super::fetch::Peers;
+use super::wire::keeper_client::KeeperClient;
 use super::{Mode, wire};
+use crate::peer_calls::{CallError, call};
 use crate::sessions::hub::Hub;
 use crate::sessions::session::handle::{EndCause, SessionHandle};
 
@@ -44,13 +46,18 @@ async fn move_to_targets(hub: &Hub) -> bool {
 
 /// Asks the node `target` to resume the sessions in `share`. Returns `None` if the node refuses or times out.
 pub(crate) async fn offer(peers: &Peers, target: u32, share: &[Arc<SessionHandle>]) -> Option<()> {
-    let (mut client, asked) = (peers.client(target).ok()?, Instant::now());
+    let asked = Instant::now();
     // This call is only a ping, to measure the round trip. Any answer, even an error, shows that the target node is alive.
-    let _ = timeout(MIGRATION_CALL_MAX, client.count(wire::Ended::default())).await.ok()?;
+    let ping = async |channel| KeeperClient::new(channel).count(wire::Ended::default()).await;
+    if let Err(CallError::UnknownPeer | CallError::TimedOut) = call(&peers.raft, target, MIGRATION_CALL_MAX, ping).await {
+        return None;
+    }
+
     let left = || share.iter().filter(|handle| !handle.is_ended());
     let patience = migration::patience(asked.elapsed(), left().count(), left().map(|handle| bytes(handle)).sum());
-    let sessions = left().map(|handle| (&handle.session).into()).collect();
-    timeout(patience, client.inherit(wire::Bequest { sessions })).await.ok()?.ok().map(drop)
+    let request = wire::Bequest { sessions: left().map(|handle| (&handle.session).into()).collect() };
+    let send = async move |channel| KeeperClient::new(channel).inherit(request).await;
+    call(&peers.raft, target, patience, send).await.ok().map(drop)
 }
 
 fn bytes(handle: &SessionHandle) -> usize {

@@ -8,14 +8,16 @@ use conclave_cluster::journal::holder::{HolderDriver, HolderOutput, LIGHT_EVERY,
 use conclave_cluster::wire::journal::encode;
 use conclave_raft::Progress;
 use tokio::sync::mpsc;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 use tracing::debug;
 
 use super::fetch::Peers;
+use super::wire::keeper_client::KeeperClient;
 use super::{JournalWriter, Marks, wire};
 use crate::locks::Locked;
+use crate::peer_calls::{CallError, call};
 use crate::sessions::session::table::SessionTable;
 use crate::tasks;
 use crate::telemetry::metrics::Counter;
@@ -168,11 +170,10 @@ async fn broken(link: Option<&mut Link>) {
 
 async fn forget(peers: Peers, node: u32, former: wire::Former) {
     for _ in 0..FORGET_TRIES {
-        let Ok(mut client) = peers.client(node) else { return };
         let again = sleep(PATIENCE_MAX);
-        if timeout(PATIENCE_MAX, client.forget(former)).await.is_ok_and(|told| told.is_ok()) {
-            return;
+        match call(&peers.raft, node, PATIENCE_MAX, async move |channel| KeeperClient::new(channel).forget(former).await).await {
+            Ok(_) | Err(CallError::UnknownPeer) => return,
+            Err(CallError::TimedOut | CallError::Failed(_)) => again.await,
         }
-        again.await;
     }
 }

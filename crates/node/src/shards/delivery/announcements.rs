@@ -8,14 +8,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use conclave_cluster::edge::driver::NewHome;
 use conclave_cluster::wire::delivery::Announcement;
-use conclave_raft::{Channel, NodeId, RaftNode};
+use conclave_raft::RaftNode;
 use tokio::sync::watch;
-use tokio::time::timeout;
 use tonic::client::Grpc;
 use tonic::codegen::http::uri::PathAndQuery;
 
 use super::bytes_codec::BytesCodec;
 use crate::locks::Locked;
+use crate::peer_calls::call;
 use crate::tasks;
 
 pub(super) const ANNOUNCE: &str = "/conclave.delivery.v1.Delivery/Announce";
@@ -42,14 +42,11 @@ impl AnnouncedHomes {
 
 /// Sends an announcement to other nodes, in the background.
 pub fn announce(raft: &RaftNode, nodes: impl Iterator<Item = u32>, announcement: Announcement) {
-    for channel in nodes.filter_map(|node| raft.channel(NodeId(node.into()))) {
-        tasks::spawn(call(channel, announcement));
+    for node in nodes {
+        let request = tonic::Request::new(Bytes::from(announcement.encode()));
+        let send = async move |channel| Grpc::new(channel).unary(request, PathAndQuery::from_static(ANNOUNCE), BytesCodec).await;
+        let reply = call(raft, node, ANNOUNCE_MAX, send);
+        // A lost announcement only costs time.
+        tasks::spawn(async move { drop(reply.await) });
     }
-}
-
-async fn call(channel: Channel, announcement: Announcement) {
-    let mut grpc = Grpc::new(channel);
-    let request = tonic::Request::new(Bytes::from(announcement.encode()));
-    // A lost announcement only costs time.
-    let _ = timeout(ANNOUNCE_MAX, grpc.unary(request, PathAndQuery::from_static(ANNOUNCE), BytesCodec)).await;
 }

@@ -11,6 +11,7 @@ use tokio::time::timeout;
 use super::{Inventories, InventoryClient, wire};
 use crate::membership::moves::Capacities;
 use crate::membership::{Cluster, raft_id};
+use crate::peer_calls::call;
 use crate::planted::{self, Bug};
 use crate::storage::archives::archive_dir;
 use crate::storage::files::Files;
@@ -22,16 +23,12 @@ const ANSWER_MAX: Duration = Duration::from_secs(3);
 #[tonic::async_trait]
 impl Capacities for Inventories {
     async fn capacity_of(&self, cluster: &Cluster, node: u32) -> Option<NodeCapacity> {
-        let capacity = async {
-            if raft_id(node) == cluster.raft().id() {
-                return self.local_capacity().await.map(decode);
-            }
+        if raft_id(node) == cluster.raft().id() {
+            return timeout(ANSWER_MAX, self.local_capacity()).await.ok()?.map(decode);
+        }
 
-            let mut client = InventoryClient::new(cluster.raft().channel(raft_id(node))?);
-            let reply = client.capacity(wire::CapacityRequest {}).await.ok()?;
-            Some(decode(reply.into_inner()))
-        };
-        timeout(ANSWER_MAX, capacity).await.ok()?
+        let send = async |channel| InventoryClient::new(channel).capacity(wire::CapacityRequest {}).await;
+        call(cluster.raft(), node, ANSWER_MAX, send).await.ok().map(decode)
     }
 }
 

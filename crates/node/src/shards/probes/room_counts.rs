@@ -8,13 +8,13 @@ use conclave_xmpp::BareJid;
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::mpsc;
-use tokio::time::timeout;
 use tracing::warn;
 
 use super::wire::{CountReply, CountRequest, DomainRooms, ShardRooms};
-use super::{Probes, client};
+use super::{ProbeClient, Probes};
 use crate::locks::Locked;
 use crate::membership::Cluster;
+use crate::peer_calls::{CallError, call};
 use crate::shards::shard_task::PendingCount;
 use crate::vital;
 
@@ -52,13 +52,13 @@ impl Probes {
         let CountQuery { ticket, creator, by_domain } = query;
         let request =
             CountRequest { clock: ticket.clock, node: ticket.node, creator: creator.to_string(), by_domain: *by_domain };
-        let Ok(reply) = timeout(ANSWER_MAX, client(cluster, node)?.count_rooms(request)).await else {
-            if self.0.silent.locked().insert(node) {
-                warn!(node, "a count of rooms timed out; until the node answers again, creations can exceed a limit");
-            }
-            return None;
-        };
-        Some(reply.ok()?.into_inner())
+        let send = async move |channel| ProbeClient::new(channel).count_rooms(request).await;
+        let reply = call(cluster.raft(), node, ANSWER_MAX, send).await;
+
+        if matches!(reply, Err(CallError::TimedOut)) && self.0.silent.locked().insert(node) {
+            warn!(node, "a count of rooms timed out; until the node answers again, creations can exceed a limit");
+        }
+        reply.ok()
     }
 }
 

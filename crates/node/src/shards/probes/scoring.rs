@@ -8,9 +8,10 @@ use futures_util::future::join_all;
 use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::{INTERVAL, Probes, client, probe, wire};
+use super::{INTERVAL, ProbeClient, Probes, probe, wire};
 use crate::locks::Locked;
 use crate::membership::{Cluster, number_of};
+use crate::peer_calls::{CallError, call};
 use crate::storage::archives::Archives;
 use crate::telemetry::alarms::{Alarm, Alarms};
 use crate::telemetry::metrics::cpu_time;
@@ -64,17 +65,18 @@ impl Probes {
         }
 
         let me = cluster.me().borrow().node;
-        let sync = |node| async move {
+        let hangs = |node: u32| async move {
             if node == me {
-                cluster.raft().trial_sync().await;
-            } else if let Some(mut client) = client(cluster, node) {
-                // The error is ignored, because the status shows a node that is away.
-                let _ = client.try_disk(wire::TryDiskRequest {}).await;
+                return timeout(SYNC_MAX, cluster.raft().trial_sync()).await.is_err();
             }
+
+            // Other errors are ignored, because the status shows a node that is away.
+            let send = async |channel| ProbeClient::new(channel).try_disk(wire::TryDiskRequest {}).await;
+            matches!(call(cluster.raft(), node, SYNC_MAX, send).await, Err(CallError::TimedOut))
         };
 
-        let outcomes = join_all(nodes.iter().map(|node| timeout(SYNC_MAX, sync(*node)))).await;
-        nodes.iter().zip(outcomes).filter(|(_, outcome)| outcome.is_err()).map(|(node, _)| *node).collect()
+        let outcomes = join_all(nodes.iter().map(|node| hangs(*node))).await;
+        nodes.iter().zip(outcomes).filter(|(_, hangs)| *hangs).map(|(node, _)| *node).collect()
     }
 }
 

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use conclave_cluster::clocks;
-use futures_util::future::join_all;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use super::wire::{RepairReply, RepairRequest};
-use super::{ANSWER_MAX, Probes, client};
+use super::{ANSWER_MAX, ProbeClient, Probes};
 use crate::membership::Cluster;
+use crate::peer_calls::call_all;
 use crate::shards::shard_task::ToShard;
 use crate::telemetry::alarms::Alarm;
 use crate::ticks;
@@ -90,12 +90,12 @@ impl Probes {
 
     /// The replies of this node and of the others that answer.
     async fn ask_all(&self, cluster: &Cluster, request: RepairRequest) -> Vec<(u32, RepairReply)> {
-        let ask = |peer: u32| async move {
-            let reply = timeout(ANSWER_MAX, client(cluster, peer)?.repair_time(request)).await;
-            Some((peer, reply.ok()?.ok()?.into_inner()))
-        };
         let own = (cluster.me().borrow().node, self.repair(request));
-        [own].into_iter().chain(join_all(cluster.peers().into_iter().map(ask)).await.into_iter().flatten()).collect()
+
+        let send = async move |channel| ProbeClient::new(channel).repair_time(request).await;
+        let replies = call_all(cluster.raft(), &cluster.peers(), ANSWER_MAX, send).await;
+        let others = replies.into_iter().filter_map(|(node, reply)| Some((node, reply.ok()?)));
+        [own].into_iter().chain(others).collect()
     }
 }
 

@@ -1,7 +1,7 @@
 //! Asks all nodes what they keep for an undo, or tells them to erase it: see `proto/erasure.proto`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use conclave_archive::usage_by_owner;
@@ -9,12 +9,11 @@ use conclave_cluster::erasure::{Hold, HoldCause, Limit};
 use conclave_cluster::meta::NodeEntry;
 use conclave_muc::archive::older_part;
 use conclave_raft::Channel;
-use futures_util::future::join_all;
-use tokio::time::timeout;
 use tonic::{Request, Response, Status};
 
 use super::{Erasure, Overdue};
-use crate::membership::raft_id;
+use crate::peer_calls::call_all;
+use crate::start_gate::StartGate;
 use crate::storage::archives;
 use wire::erasure_client::ErasureClient;
 use wire::erasure_server::ErasureServer;
@@ -30,7 +29,7 @@ const ANSWER_MAX: Duration = Duration::from_secs(10);
 
 /// Answers the other nodes, once it is opened.
 #[derive(Clone, Default)]
-pub struct ErasureService(Arc<OnceLock<Weak<Erasure>>>);
+pub struct ErasureService(Arc<StartGate<Weak<Erasure>>>);
 
 /// The archive of a room.
 #[derive(Clone, Copy)]
@@ -60,22 +59,18 @@ impl ErasureService {
     }
 
     pub fn open(&self, erasure: &Arc<Erasure>) {
-        self.0.get_or_init(|| Arc::downgrade(erasure));
-    }
-
-    fn erasure(&self) -> Result<Arc<Erasure>, Status> {
-        self.0.get().and_then(Weak::upgrade).ok_or_else(|| Status::unavailable("the node is starting"))
+        self.0.open(Arc::downgrade(erasure));
     }
 }
 
 #[tonic::async_trait]
 impl wire::erasure_server::Erasure for ErasureService {
     async fn describe(&self, request: Request<wire::DescribeRequest>) -> Result<Response<wire::DescribeReply>, Status> {
-        self.erasure()?.describe_here(request.into_inner()).await.map(Response::new)
+        self.0.upgrade()?.describe_here(request.into_inner()).await.map(Response::new)
     }
 
     async fn release(&self, request: Request<wire::ReleaseRequest>) -> Result<Response<wire::ReleaseReply>, Status> {
-        self.erasure()?.release_here(request.get_ref()).map(Response::new)
+        self.0.upgrade()?.release_here(request.get_ref()).map(Response::new)
     }
 }
 
@@ -84,12 +79,9 @@ impl Erasure {
     pub async fn describe(self: &Arc<Self>, limits: bool, archives: &[ArchiveAt]) -> Described {
         let request = describe_request(limits, archives);
         let own = self.clone().describe_here(request.clone()).await;
-        let ask = |mut client: ErasureClient<Channel>| {
-            let request = request.clone();
-            async move { client.describe(request).await }
-        };
+        let send = async move |channel| ErasureClient::new(channel).describe(request).await;
 
-        let Replies { given, silent } = self.with_peers(own, ask).await;
+        let Replies { given, silent } = self.with_peers(own, send).await;
         let mut described = Described { archive_bytes: vec![0; archives.len()], silent, ..Described::default() };
         for reply in given {
             for overdue in reply.overdue.iter().filter_map(read_overdue) {
@@ -113,11 +105,10 @@ impl Erasure {
         self.cluster.wait_for_peers().await;
 
         let request = wire::ReleaseRequest { limit: limit.key().to_owned(), value };
-        let ask = |mut client: ErasureClient<Channel>| {
-            let request = request.clone();
-            async move { client.release(request).await }
-        };
-        let Replies { silent, .. } = self.with_peers(self.release_here(&request), ask).await;
+        let own = self.release_here(&request);
+        let send = async move |channel| ErasureClient::new(channel).release(request).await;
+
+        let Replies { silent, .. } = self.with_peers(own, send).await;
         if silent.is_empty() { Ok(()) } else { Err(silent) }
     }
 
@@ -152,20 +143,17 @@ impl Erasure {
     }
 
     /// Does not ask a node that meta knows to be down, because one that hangs would cost the whole timeout.
-    async fn with_peers<T, F>(&self, own: Result<T, Status>, ask: impl Fn(ErasureClient<Channel>) -> F) -> Replies<T>
+    async fn with_peers<S, T>(&self, own: Result<T, Status>, send: S) -> Replies<T>
     where
-        F: Future<Output = Result<Response<T>, Status>>,
+        S: AsyncFnOnce(Channel) -> Result<Response<T>, Status> + Clone,
     {
         let meta = self.cluster.meta().borrow().clone();
-        let ask_peer = |peer: u32| {
-            let runs = meta.topology().nodes().get(&peer).is_some_and(NodeEntry::runs);
-            let asked = self.cluster.raft().channel(raft_id(peer)).filter(|_| runs).map(ErasureClient::new).map(&ask);
-            async move {
-                let reply = async { timeout(ANSWER_MAX, asked?).await.ok()?.ok() };
-                (peer, reply.await.map(Response::into_inner))
-            }
-        };
-        let mut replies = join_all(self.cluster.peers().into_iter().map(ask_peer)).await;
+        let (running, down): (Vec<u32>, Vec<u32>) =
+            self.cluster.peers().into_iter().partition(|peer| meta.topology().nodes().get(peer).is_some_and(NodeEntry::runs));
+
+        let outcomes = call_all(self.cluster.raft(), &running, ANSWER_MAX, send).await;
+        let mut replies = Vec::from_iter(outcomes.into_iter().map(|(peer, reply)| (peer, reply.ok())));
+        replies.extend(down.into_iter().map(|peer| (peer, None)));
         replies.push((self.cluster.me().borrow().node, own.ok()));
 
         replies.sort_by_key(|(node, _)| *node);

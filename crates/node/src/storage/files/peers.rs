@@ -3,21 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::ops::Range;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use conclave_files::Blob;
-use conclave_raft::{Channel, NodeId};
+use conclave_raft::NodeId;
 use tokio::sync::Semaphore;
-use tokio::time::timeout;
 use tonic::{Code, Request, Response, Status};
 
 use super::copies::Purpose;
 use super::{Files, MissingFiles};
 use crate::locks::Locked;
-use crate::membership::{number_of, raft_id};
+use crate::membership::number_of;
+use crate::peer_calls::{CallError, call};
 use crate::planted::{self, Bug};
+use crate::start_gate::StartGate;
 use wire::files_client::FilesClient;
 use wire::files_server::{self, FilesServer};
 
@@ -49,7 +50,7 @@ type Reply<T> = Result<Response<T>, Status>;
 
 /// Answers the other nodes, once it is opened.
 #[derive(Clone, Default)]
-pub struct FilesService(Arc<OnceLock<Arc<Files>>>);
+pub struct FilesService(Arc<StartGate<Arc<Files>>>);
 
 impl FilesService {
     pub fn server(&self) -> FilesServer<FilesService> {
@@ -57,36 +58,38 @@ impl FilesService {
     }
 
     pub fn open(&self, files: &Arc<Files>) {
-        self.0.get_or_init(|| files.clone());
+        self.0.open(files.clone());
     }
 
     /// Whether the shard's files allow the removal of its voter `old`. A starting node cannot tell yet.
     pub(crate) async fn allows_removal(&self, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
-        let Some(files) = self.0.get() else { return false };
+        let Ok(files) = self.files() else { return false };
         let Some(old) = number_of(old) else { return true };
         let staying: Vec<u32> = staying.iter().copied().filter_map(number_of).collect();
         if old == files.me {
             return files.is_dispensable(shard, &staying).await;
         }
-        let Ok(mut client) = files.client(old) else { return true };
-        answer(old, TURN_MAX, client.may_go(wire::MayGoRequest { shard: shard.into(), staying })).await.is_ok()
+
+        let request = wire::MayGoRequest { shard: shard.into(), staying };
+        let send = async move |channel| FilesClient::new(channel).may_go(request).await;
+        matches!(call(files.cluster.raft(), old, TURN_MAX, send).await, Ok(_) | Err(CallError::UnknownPeer))
     }
 
     /// What each replica on this node lacks. A starting node has no replicas yet.
     pub(crate) async fn missing(&self) -> BTreeMap<u16, MissingFiles> {
-        let Some(files) = self.0.get() else { return BTreeMap::new() };
+        let Ok(files) = self.files() else { return BTreeMap::new() };
         files.missing().await
     }
 
     /// The shards without a replica here whose files this node has yet to hand over.
     pub(crate) fn leftovers(&self) -> BTreeSet<u16> {
-        let Some(files) = self.0.get() else { return BTreeSet::new() };
+        let Ok(files) = self.files() else { return BTreeSet::new() };
         let shards = files.cluster.meta().borrow().topology().shards();
         (0..shards).filter(|shard| !files.cluster.keeps(*shard) && !files.store.blobs(*shard).is_empty()).collect()
     }
 
     pub(crate) fn files(&self) -> Result<&Arc<Files>, Status> {
-        self.0.get().ok_or_else(|| Status::unavailable("the node is starting"))
+        self.0.get()
     }
 }
 
@@ -143,7 +146,8 @@ impl Files {
             return self.fetch(blob, self.sources(blob.shard), Purpose::Upload).await;
         }
         let request = wire::FetchRequest { blob: blob.to_string(), from: self.me };
-        answer(node, time_for(blob), self.client(node)?.fetch(request)).await.map(drop)
+        let send = async move |channel| FilesClient::new(channel).fetch(request).await;
+        call(self.cluster.raft(), node, time_for(blob), send).await.map(drop).map_err(|error| io_error(node, error))
     }
 
     pub(super) async fn read_at(&self, node: u32, lane: Lane, blob: Blob, range: Range<u64>) -> io::Result<Bytes> {
@@ -151,33 +155,35 @@ impl Files {
             return self.read_here(blob, range).await;
         }
         let lane = self.lanes.locked().entry((node, lane)).or_insert_with(|| Arc::new(Semaphore::new(PIECES_MAX))).clone();
-        let mut client = self.client(node)?;
-        let read = async {
+        let request = wire::ReadRequest { blob: blob.to_string(), offset: range.start, end: range.end };
+        let send = async move |channel| {
             let _turn = lane.acquire().await;
-            client.read(wire::ReadRequest { blob: blob.to_string(), offset: range.start, end: range.end }).await
+            FilesClient::new(channel).read(request).await
         };
-        Ok(answer(node, ANSWER_MAX, read).await?.bytes)
+
+        let piece = call(self.cluster.raft(), node, ANSWER_MAX, send).await.map_err(|error| io_error(node, error))?;
+        Ok(piece.bytes)
     }
 
     /// Those of at most [`NAMES_MAX`] blobs that another node has.
     pub(super) async fn held_at(&self, node: u32, blobs: &[Blob]) -> io::Result<Vec<Blob>> {
         let request = wire::Blobs { names: blobs.iter().map(Blob::to_string).collect() };
-        let lacking = BTreeSet::from_iter(answer(node, ANSWER_MAX, self.client(node)?.lacks(request)).await?.names);
+        let send = async move |channel| FilesClient::new(channel).lacks(request).await;
+        let reply = call(self.cluster.raft(), node, ANSWER_MAX, send).await.map_err(|error| io_error(node, error))?;
+
+        let lacking = BTreeSet::from_iter(reply.names);
         Ok(blobs.iter().filter(|blob| !lacking.contains(&blob.to_string())).copied().collect())
     }
 
     pub(super) async fn verify_at(&self, node: u32, blob: Blob) {
         if node == self.me {
             self.verify_here(blob).await;
-        } else if let Ok(mut client) = self.client(node) {
+        } else {
+            let request = wire::Blobs { names: vec![blob.to_string()] };
+            let send = async move |channel| FilesClient::new(channel).verify(request).await;
             // After a failure, the next reader finds the damage again.
-            let _ = answer(node, time_for(blob), client.verify(wire::Blobs { names: vec![blob.to_string()] })).await;
+            let _ = call(self.cluster.raft(), node, time_for(blob), send).await;
         }
-    }
-
-    fn client(&self, node: u32) -> io::Result<FilesClient<Channel>> {
-        let channel = self.cluster.raft().channel(raft_id(node));
-        channel.map(FilesClient::new).ok_or_else(|| io::Error::other(format!("node {node} is no peer")))
     }
 }
 
@@ -199,10 +205,13 @@ fn status(cause: io::Error) -> Status {
     )
 }
 
-async fn answer<T>(node: u32, limit: Duration, call: impl Future<Output = Reply<T>>) -> io::Result<T> {
-    let reply = timeout(limit, call).await.unwrap_or_else(|_| Err(Status::deadline_exceeded("request timed out")));
-    reply.map(Response::into_inner).map_err(|status| {
-        let kind = ERRORS.iter().find(|(_, code)| *code == status.code()).map_or(ErrorKind::Other, |(kind, _)| *kind);
-        io::Error::new(kind, format!("node {node}: {}", status.message()))
-    })
+fn io_error(node: u32, error: CallError) -> io::Error {
+    match error {
+        CallError::UnknownPeer => io::Error::other(format!("node {node} is no peer")),
+        CallError::TimedOut => io::Error::other(format!("node {node}: request timed out")),
+        CallError::Failed(status) => {
+            let kind = ERRORS.iter().find(|(_, code)| *code == status.code()).map_or(ErrorKind::Other, |(kind, _)| *kind);
+            io::Error::new(kind, format!("node {node}: {}", status.message()))
+        }
+    }
 }

@@ -11,6 +11,7 @@ use tonic::Status;
 
 use super::{Pass, Problems, Scrubber, is_down, local_shards};
 use crate::membership::{Cluster, raft_id};
+use crate::peer_calls::call;
 use crate::storage::archives::ArchiveState;
 use crate::storage::files::{Files, MissingFiles};
 use crate::storage::inventory_wire::inventory_client::InventoryClient;
@@ -101,17 +102,13 @@ impl Scrubber {
             return Err(Unscrubbed::Down);
         }
 
-        let call = async {
-            if raft_id(node) == cluster.raft().id() {
-                return self.answer(request).await;
-            }
-            let channel = cluster.raft().channel(raft_id(node)).ok_or_else(|| Status::unavailable("the node is no peer"))?;
-            Ok(InventoryClient::new(channel).scrub(request).await?.into_inner())
-        };
-        match timeout(ANSWER_MAX, call).await {
-            Ok(Ok(reply)) => Ok(reply),
-            Ok(Err(_)) | Err(_) => Err(Unscrubbed::Silent),
+        if raft_id(node) == cluster.raft().id() {
+            let reply = timeout(ANSWER_MAX, self.answer(request)).await;
+            return reply.ok().and_then(Result::ok).ok_or(Unscrubbed::Silent);
         }
+
+        let send = async move |channel| InventoryClient::new(channel).scrub(request).await;
+        call(cluster.raft(), node, ANSWER_MAX, send).await.map_err(|_| Unscrubbed::Silent)
     }
 
     pub(crate) async fn answer(self: &Arc<Self>, request: ScrubRequest) -> Result<ScrubReply, Status> {

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, HashMap};
 
 use conclave_muc::service_request::ListedSeat;
 use conclave_node::Node;
+use conclave_node::peer_calls::call;
 use conclave_raft::NodeId;
 use conclave_xmpp::BareJid;
 use futures_util::future::join_all;
 use serde::{Deserialize, Deserializer};
-use tokio::time::timeout;
 
 use super::{ANSWER_MAX, StandingClient, wire};
 
@@ -56,8 +56,7 @@ async fn ask(node: &Node, holder: u32, request: wire::ParkedRequest) -> Option<w
         return Some(answer(node, &request));
     }
 
-    let mut client = StandingClient::new(raft.channel(holder)?);
-    Some(timeout(ANSWER_MAX, client.parked(request)).await.ok()?.ok()?.into_inner())
+    call(raft, holder, ANSWER_MAX, async move |channel| StandingClient::new(channel).parked(request).await).await.ok()
 }
 
 pub(super) fn answer(node: &Node, request: &wire::ParkedRequest) -> wire::ParkedReply {

@@ -3,12 +3,11 @@
 use std::collections::BTreeMap;
 
 use conclave_cluster::Lives;
+use conclave_node::peer_calls::call_all;
 use conclave_raft::{NodeId, RaftNode};
 use conclave_streams::tls::Flaws;
-use futures_util::future::join_all;
-use tokio::time::timeout;
 
-use super::{ANSWER_MAX, StandingClient, StandingService, wire};
+use super::{ANSWER_MAX, StandingClient, StandingService, peer_ids, wire};
 
 /// The greater is the better. The dates come first, because clients may have been told to accept another name.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -75,14 +74,9 @@ pub async fn find_adopter(raft: &RaftNode, lives: Lives) -> Adopter {
 
 /// The replies of the peers that answer in time, by node.
 async fn ask_all(raft: &RaftNode) -> BTreeMap<NodeId, wire::ReadinessReply> {
-    let asked = raft.peers().into_iter().map(|peer| async move { Some((peer.node, ask(raft, peer.node).await?)) });
-    join_all(asked).await.into_iter().flatten().collect()
-}
-
-async fn ask(raft: &RaftNode, node: NodeId) -> Option<wire::ReadinessReply> {
-    let mut client = StandingClient::new(raft.channel(node)?);
-    let reply = timeout(ANSWER_MAX, client.readiness(wire::ReadinessRequest {})).await.ok()?.ok()?;
-    Some(reply.into_inner())
+    let send = async |channel| StandingClient::new(channel).readiness(wire::ReadinessRequest {}).await;
+    let replies = call_all(raft, &peer_ids(raft), ANSWER_MAX, send).await;
+    replies.into_iter().filter_map(|(node, reply)| Some((node, reply.ok()?))).collect()
 }
 
 impl From<OwnReadiness> for wire::ReadinessReply {
