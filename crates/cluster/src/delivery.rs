@@ -4,6 +4,7 @@
 
 pub mod answer;
 pub mod frame;
+pub mod pairs;
 pub mod request;
 pub mod room_list;
 pub mod teams;

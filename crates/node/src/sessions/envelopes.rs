@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use conclave_accounts::remote;
 use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::pairs::UnconfirmedAmong;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::home::JobResult;
 use futures_util::future::join_all;
@@ -52,7 +53,7 @@ pub async fn flush(hub: &Hub) -> Result<(), String> {
 
 async fn flush_shard(hub: &Hub, shard: u16) -> bool {
     let mut awaited = Vec::new();
-    while let Ok(Some(Verdict::Unconfirmed(unconfirmed))) = hub.ask_own(shard, RequestKind::Unconfirmed(awaited)).await {
+    while let Some(unconfirmed) = hub.ask_home(shard, UnconfirmedAmong(awaited)).await {
         if unconfirmed.is_empty() {
             return true;
         }

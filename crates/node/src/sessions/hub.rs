@@ -20,9 +20,10 @@ use std::time::{Duration, Instant};
 
 use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_accounts::features::import::ImportRequest;
-use conclave_accounts::features::import::messages::MessageImport;
+use conclave_accounts::features::import::messages::{ImportProgress, MessageImport};
 use conclave_cluster::ShardMap;
 use conclave_cluster::delivery::answer::{BoundAt, FoundRoom, RoomLine, Verdict};
+use conclave_cluster::delivery::pairs::{DescribeRoom, EdgeEnds, EndSessions, ExportOf, HomeRequest, ImportReply};
 use conclave_cluster::delivery::request::{Request, RequestKind, Search, WhichSessions};
 use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_cluster::edge::{Bounce, PATIENCE_MS};
@@ -242,7 +243,7 @@ impl Hub {
     pub async fn detach_all(&self, limit: Duration) -> Vec<u16> {
         let homeless = self.homes.missing_for(HOMELESS_MAX);
         let (mut failed, at_home): (Vec<u16>, Vec<u16>) = self.shards().partition(|shard| homeless.contains(shard));
-        failed.iter().for_each(|shard| drop(self.ask_own(*shard, RequestKind::EdgeEnds)));
+        failed.iter().for_each(|shard| drop(self.ask_home(*shard, EdgeEnds)));
         let detach = |shard| async move { (shard, timeout(limit, self.detach_in(shard)).await.unwrap_or(false)) };
         let answers = join_all(at_home.into_iter().map(detach)).await;
         failed.extend(answers.into_iter().filter(|(_, done)| !done).map(|(shard, _)| shard));
@@ -269,7 +270,7 @@ impl Hub {
     /// detachment after those requests, so it covers them too.
     async fn detach_in(&self, shard: u16) -> bool {
         for _ in 0..2 {
-            if self.ask_own(shard, RequestKind::EdgeEnds).await != Ok(Some(Verdict::Done)) {
+            if self.ask_home(shard, EdgeEnds).await.is_none() {
                 return false;
             }
         }
@@ -282,56 +283,49 @@ impl Hub {
 
     /// Lists the public rooms of all shards, and returns the page that `query` asks for. `Err` lists the unreachable shards.
     pub async fn room_page(&self, query: &RoomQuery) -> Result<RoomPage, Vec<u16>> {
-        let shares = self.pages(&query.of_a_share(self.map.shards().into())).await?;
+        let shares = self.ask_all(&query.of_a_share(self.map.shards().into())).await?;
         let page = query.join(&shares);
-        Ok(if query.has_enough(&shares, &page) { page } else { query.join(&self.pages(&query.of_one_shard()).await?) })
-    }
-
-    async fn pages(&self, of_shard: &RoomQuery) -> Result<Vec<RoomPage>, Vec<u16>> {
-        let pages = |verdict| match verdict {
-            Verdict::RoomPage(page) => Some(vec![page]),
-            _ => None,
-        };
-        self.ask_all(|| RequestKind::RoomPage(of_shard.clone()), pages).await
+        Ok(if query.has_enough(&shares, &page) { page } else { query.join(&self.ask_all(&query.of_one_shard()).await?) })
     }
 
     /// One page of the rooms for administrators, and whether more follow. The error lists the unreachable shards.
     pub async fn rooms(&self, which: &WhichRooms) -> Result<(Vec<RoomLine>, bool), Vec<u16>> {
-        let rooms = |verdict| match verdict {
-            Verdict::Rooms(rooms) => Some(vec![rooms]),
-            _ => None,
-        };
-        let answers = self.ask_all(|| RequestKind::DescribeRoomPage(which.clone()), rooms).await?;
+        let answers = self.ask_all(which).await?;
         Ok(which.merge(answers))
     }
 
     /// Looks up one room. The flag says whether the room's shard answered. `(None, true)` means that the room does not exist.
     pub async fn room(&self, room: &BareJid) -> (Option<RoomLine>, bool) {
-        let answer = self.ask_own(self.shard_of(room), RequestKind::DescribeRooms(Some(room.clone())));
+        let answer = self.ask_home(self.shard_of(room), DescribeRoom(room.clone()));
         match timeout(LIST_MAX, answer).await {
-            Ok(Ok(Some(Verdict::Rooms(rooms)))) => (rooms.into_iter().next(), true),
+            Ok(Some(found)) => (found, true),
             _ => (None, false),
         }
     }
 
-    async fn ask_all<T>(
-        &self,
-        ask: impl Fn() -> RequestKind,
-        list: impl Fn(Verdict) -> Option<Vec<T>>,
-    ) -> Result<Vec<T>, Vec<u16>> {
-        let answers: Vec<_> = (0..self.map.shards()).map(|shard| (shard, self.ask_own(shard, ask()))).collect();
+    /// The replies of all shards, in their order. `Err` lists the shards that gave none.
+    async fn ask_all<R: HomeRequest + Clone>(&self, request: &R) -> Result<Vec<R::Reply>, Vec<u16>> {
+        let answers: Vec<_> = self.shards().map(|shard| (shard, self.ask_home(shard, request.clone()))).collect();
         let (mut all, mut missing) = (Vec::new(), Vec::new());
         for (shard, answer) in answers {
-            let verdict = timeout(LIST_MAX, answer).await.ok().and_then(Result::ok).flatten();
-            match verdict.and_then(&list) {
-                Some(some) => all.extend(some),
+            match timeout(LIST_MAX, answer).await.ok().flatten() {
+                Some(reply) => all.push(reply),
                 None => missing.push(shard),
             }
         }
         if missing.is_empty() { Ok(all) } else { Err(missing) }
     }
 
-    pub(crate) fn ask_own(&self, shard: u16, kind: RequestKind) -> oneshot::Receiver<Option<Verdict>> {
+    /// Sends the node's own request to the home of `shard`. It is queued at once, and goes out even if the future is dropped.
+    ///
+    /// `None` means that the home has not answered, or has answered otherwise. A change may then still commit.
+    pub(crate) fn ask_home<R: HomeRequest>(&self, shard: u16, request: R) -> impl Future<Output = Option<R::Reply>> + use<R> {
+        let decision = self.ask_own(shard, request.into_kind());
+        async move { decision.await.ok().flatten().and_then(R::read_reply) }
+    }
+
+    /// Like `ask_home`, for a request that a pure machine has built, or an answer that the caller polls for.
+    pub(crate) fn ask_own(&self, shard: u16, kind: RequestKind) -> HomeDecision {
         self.ask_as(&self.own, shard, kind)
     }
 
@@ -347,29 +341,22 @@ impl Hub {
 
     /// A page of an account's export. `None` if the account's home is unreachable, or cannot read the data.
     pub async fn export(&self, account: &BareJid, page: ExportCursor) -> Option<ExportPage> {
-        let verdict = self.ask_own(self.shard_of(account), RequestKind::Export(account.clone(), page)).await;
-        if let Ok(Some(Verdict::Exported(page))) = verdict { Some(page) } else { None }
+        self.ask_home(self.shard_of(account), ExportOf { account: account.clone(), cursor: page }).await
     }
 
     /// The answer of the account's home to an import. `None` if the home is unreachable.
-    pub async fn import(&self, request: &ImportRequest) -> Option<Verdict> {
-        let verdict = self.ask_own(self.shard_of(&request.account), RequestKind::Import(Box::new(request.clone()))).await;
-        verdict.ok().flatten()
+    pub async fn import(&self, request: &ImportRequest) -> Option<ImportReply<()>> {
+        self.ask_home(self.shard_of(&request.account), request.clone()).await
     }
 
     /// The same for the account's direct messages.
-    pub async fn import_messages(&self, request: &MessageImport) -> Option<Verdict> {
-        let kind = RequestKind::ImportMessages(Box::new(request.clone()));
-        self.ask_own(self.shard_of(&request.account), kind).await.ok().flatten()
+    pub async fn import_messages(&self, request: &MessageImport) -> Option<ImportReply<ImportProgress>> {
+        self.ask_home(self.shard_of(&request.account), request.clone()).await
     }
 
     /// The rooms that match, sorted by JID. `Err` lists the shards whose homes are unreachable.
     pub async fn search_rooms(&self, search: &Search) -> Result<Vec<FoundRoom>, Vec<u16>> {
-        let found = |verdict| match verdict {
-            Verdict::Found(rooms) => Some(rooms),
-            _ => None,
-        };
-        let mut all = self.ask_all(|| RequestKind::Search(search.clone()), found).await?;
+        let mut all: Vec<FoundRoom> = self.ask_all(search).await?.into_iter().flatten().collect();
         all.sort_by(|one, other| one.jid.cmp(&other.jid));
         Ok(all)
     }
@@ -381,17 +368,13 @@ impl Hub {
 
     /// The bound sessions, sorted by account and resource. `Err` lists the shards whose homes are unreachable.
     pub async fn bound_sessions(&self, which: &WhichSessions) -> Result<Vec<BoundAt>, Vec<u16>> {
-        let sessions = |verdict| match verdict {
-            Verdict::Sessions(sessions) => Some(sessions),
-            _ => None,
-        };
-        let mut all = match &which.of {
+        let mut all: Vec<BoundAt> = match &which.of {
             Some(of) => {
                 let shard = self.shard_of(&of.to_bare());
-                let answer = timeout(LIST_MAX, self.ask_own(shard, RequestKind::Sessions(which.clone()))).await;
-                answer.ok().and_then(Result::ok).flatten().and_then(sessions).ok_or_else(|| vec![shard])?
+                let answer = timeout(LIST_MAX, self.ask_home(shard, which.clone())).await;
+                answer.ok().flatten().ok_or_else(|| vec![shard])?
             }
-            None => self.ask_all(|| RequestKind::Sessions(which.clone()), sessions).await?,
+            None => self.ask_all(which).await?.into_iter().flatten().collect(),
         };
         all.sort_by_cached_key(|bound| (bound.session.jid.to_bare(), bound.session.jid.clone()));
         all.truncate(which.max as usize);
@@ -404,7 +387,7 @@ impl Hub {
         if let Some(first) = sessions.first() {
             let shard = self.shard_of(&first.jid.to_bare());
             // The result is ignored. To learn whether the sessions have ended, the caller checks whether they are still bound.
-            let _ = timeout(LIST_MAX, self.ask_own(shard, RequestKind::EndSessions(sessions))).await;
+            let _ = timeout(LIST_MAX, self.ask_home(shard, EndSessions(sessions))).await;
         }
     }
 }

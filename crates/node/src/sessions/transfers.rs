@@ -10,8 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use conclave_accounts::files::{FileAction, FileId, FileRecord, FileStage, LogPosition, Transfer};
-use conclave_cluster::delivery::answer::Verdict;
-use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::delivery::pairs::ActOnFile;
 use conclave_cluster::delivery::trash::{TrashedFileLine, WantedFiles};
 use conclave_files::Blob;
 use futures_util::{StreamExt, stream};
@@ -173,10 +172,7 @@ impl Transfers {
 
     /// The first files in the trash of a shard that `wanted` describes.
     pub async fn trashed(&self, shard: u16, wanted: WantedFiles) -> Result<Vec<TrashedFileLine>, TransferError> {
-        match timeout(ANSWER_MAX, self.hub.ask_own(shard, RequestKind::TrashedFiles(wanted))).await {
-            Ok(Ok(Some(Verdict::TrashedFiles(lines)))) => Ok(lines),
-            _ => Err(UNREACHABLE),
-        }
+        timeout(ANSWER_MAX, self.hub.ask_home(shard, wanted)).await.ok().flatten().ok_or(UNREACHABLE)
     }
 
     /// Removes the ended records of the homes on this node, for as long as it runs.
@@ -223,12 +219,9 @@ impl Transfers {
     pub async fn ask(&self, id: FileId, shard: u16, action: FileAction) -> Result<Option<FileRecord>, TransferError> {
         let asked = async {
             let _turn = self.requests.acquire().await;
-            self.hub.ask_own(shard, RequestKind::File(id, action)).await
+            self.hub.ask_home(shard, ActOnFile { id, action }).await
         };
-        match timeout(ANSWER_MAX, asked).await {
-            Ok(Ok(Some(Verdict::File(record)))) => Ok(record.map(|record| *record)),
-            _ => Err(UNREACHABLE),
-        }
+        timeout(ANSWER_MAX, asked).await.ok().flatten().ok_or(UNREACHABLE)
     }
 
     fn failed(&self, what: &str, cause: &io::Error) -> TransferError {

@@ -2,8 +2,7 @@
 
 use conclave_accounts::Account;
 use conclave_accounts::fast::{Evidence, TokenLogin, TokenOutcome, TokenRequest};
-use conclave_cluster::delivery::answer::Verdict;
-use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::delivery::pairs::TokenReply;
 use conclave_xmpp::BareJid;
 use conclave_xmpp::sasl::Denial;
 use conclave_xmpp::stream::{Accepted, IssuedToken, TokenWish};
@@ -30,11 +29,11 @@ impl Hub {
             self.ask_tokens(TokenRequest { account: jid.clone(), generation, agent: wish.agent.as_str().into(), change })
         };
         for _ in 0..TRIES_MAX {
-            let Verdict::FastTokens(stored, now) = ask(None).await? else { break };
+            let TokenReply::Read { stored, now } = ask(None).await? else { break };
             let denial = stored.denial(meta_applied, now);
             let login = TokenLogin { secret, jid, account: account.ok_or(denial)?, meta_applied, wish, evidence };
             let TokenOutcome { slots, answer, issued } = login.decide(*stored, now, seed::fresh()).ok_or(denial)?;
-            if slots.is_none() || ask(Some(stored.version).zip(slots)).await? == Verdict::Done {
+            if slots.is_none() || ask(Some(stored.version).zip(slots)).await? == TokenReply::Changed {
                 let token = issued.map(|(token, lifetime)| IssuedToken { token, expiry: ticks::wall_clock().plus(lifetime) });
                 return Ok(Accepted { account: jid.clone(), additional: answer, token });
             }
@@ -42,11 +41,11 @@ impl Hub {
         Err(Denial::TryLater)
     }
 
-    async fn ask_tokens(&self, request: TokenRequest) -> Result<Verdict, Denial> {
+    async fn ask_tokens(&self, request: TokenRequest) -> Result<TokenReply, Denial> {
         let shard = self.shard_of(&request.account);
         if self.has_long_been_without_home(shard) {
             return Err(Denial::TryLater);
         }
-        self.ask_own(shard, RequestKind::FastTokens(Box::new(request))).await.ok().flatten().ok_or(Denial::TryLater)
+        self.ask_home(shard, request).await.ok_or(Denial::TryLater)
     }
 }

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use conclave_cluster::delivery::answer::Verdict;
-use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::delivery::pairs::LoggedBackendSettings;
 use conclave_cluster::feed::{FeedQuery, ShardPage};
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
@@ -21,9 +20,7 @@ impl Hub {
     /// that has just frozen delays this answer by up to 4.5 s.
     pub async fn read_events(&self, shard: u16, query: FeedQuery) -> Option<ShardPage> {
         self.homes.of(shard)?;
-
-        let verdict = self.ask_own(shard, RequestKind::Events(query)).await;
-        if let Ok(Some(Verdict::Events(page))) = verdict { Some(*page) } else { None }
+        self.ask_home(shard, query).await
     }
 
     /// Waits until each shard has logged the backend's settings of meta. Returns the shards that have not within `limit`.
@@ -34,9 +31,9 @@ impl Hub {
 
     async fn wait_for_settings_of(&self, shard: u16) {
         loop {
-            let verdict = self.ask_own(shard, RequestKind::BackendSettings).await;
+            let logged = self.ask_home(shard, LoggedBackendSettings).await;
             let wanted = backend_settings_of(self.peers.meta.borrow().service());
-            if matches!(verdict, Ok(Some(Verdict::BackendSettings(logged))) if *logged == wanted) {
+            if logged == Some(wanted) {
                 return;
             }
             sleep(SETTINGS_PAUSE).await;

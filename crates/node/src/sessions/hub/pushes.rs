@@ -4,8 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_accounts::features::push::PushRequest;
-use conclave_cluster::delivery::answer::Verdict;
-use conclave_cluster::delivery::request::RequestKind;
 use conclave_xmpp::BareJid;
 use tokio::time::{sleep, timeout};
 
@@ -24,7 +22,7 @@ impl Hub {
     pub async fn tell_push(self: &Arc<Self>, account: &BareJid, request: PushRequest) {
         let (hub, shard) = (self.clone(), self.shard_of(account));
         let told = timeout(RETRYING_MAX, async move {
-            while hub.ask_own(shard, RequestKind::Push(request.clone())).await != Ok(Some(Verdict::Done)) {
+            while hub.ask_home(shard, request.clone()).await.is_none() {
                 sleep(RETRY_AFTER).await;
             }
         });

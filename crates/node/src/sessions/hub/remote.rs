@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::pairs::RemoteSessionsAfter;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::Bounce;
 use conclave_cluster::gateway::gaps::Report;
@@ -27,9 +28,9 @@ impl Hub {
     pub async fn remote_sessions(&self) -> Option<Vec<RemotePage>> {
         let of_shard = |shard| async move {
             let (mut pages, mut after) = (Vec::new(), None);
-            while let Ok(Some(Verdict::RemoteSessions(page))) = self.ask_own(shard, RequestKind::RemoteSessions(after)).await {
+            while let Some(page) = self.ask_home(shard, RemoteSessionsAfter(after)).await {
                 after = page.next.clone();
-                pages.push(*page);
+                pages.push(page);
                 if after.is_none() {
                     return Some(pages);
                 }

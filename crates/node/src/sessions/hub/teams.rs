@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use conclave_cluster::delivery::answer::Verdict;
-use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::delivery::teams::{RemainingAffiliation, TeamProgress, TeamQuery, Unfit};
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
@@ -62,8 +60,8 @@ impl Hub {
     async fn poll_teams(&self, shard: u16, revision: u64, query: &TeamQuery) -> TeamProgress {
         let mut pause = PROGRESS_PAUSE_MIN;
         loop {
-            match self.ask_own(shard, RequestKind::Teams(Box::new(query.clone()))).await {
-                Ok(Some(Verdict::Teams(progress))) if progress.finished >= revision => return *progress,
+            match self.ask_home(shard, query.clone()).await {
+                Some(progress) if progress.finished >= revision => return progress,
                 _ => sleep(pause).await,
             }
             pause = PROGRESS_PAUSE_MAX.min(pause * 2);

@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use conclave_cluster::delivery::answer::Verdict;
-use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::delivery::trash::{TrashAnswer, TrashOutcome, TrashRequest};
 use tokio::time::{sleep, timeout};
 
@@ -20,11 +18,11 @@ impl Hub {
     pub async fn ask_trash(&self, shard: u16, request: TrashRequest) -> Option<TrashAnswer> {
         let ask = async {
             loop {
-                match self.ask_own(shard, RequestKind::Trash(Box::new(request.clone()))).await.ok()?? {
-                    Verdict::Trash(answer) if answer.outcome == TrashOutcome::Busy => sleep(RETRY_PAUSE).await,
-                    Verdict::Trash(answer) => return Some(*answer),
-                    _ => return None,
+                let answer = self.ask_home(shard, request.clone()).await?;
+                if answer.outcome != TrashOutcome::Busy {
+                    return Some(answer);
                 }
+                sleep(RETRY_PAUSE).await;
             }
         };
         timeout(ANSWER_MAX, ask).await.ok()?

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use conclave_cluster::delivery::answer::{BoundAt, Verdict};
+use conclave_cluster::delivery::answer::BoundAt;
 use conclave_cluster::delivery::request::{RequestKind, WhichSessions};
 use conclave_cluster::gateway;
 use conclave_cluster::journal::adoption::Adopted;
@@ -49,10 +49,8 @@ pub async fn locate(hub: &Hub, account: &BareJid, session: u64) -> Result<Option
 pub(crate) async fn locate_among(hub: &Hub, jid: Jid, session: u64) -> Result<Option<BoundAt>, NotResumed> {
     let shard = hub.shard_of(&jid.to_bare());
     let which = WhichSessions { of: Some(jid), after: None, max: u32::MAX };
-    match hub.ask_own(shard, RequestKind::Sessions(which)).await {
-        Ok(Some(Verdict::Sessions(all))) => Ok(all.into_iter().find(|bound| bound.session.id == session)),
-        _ => Err(NotResumed::NotNow),
-    }
+    let all = hub.ask_home(shard, which).await.ok_or(NotResumed::NotNow)?;
+    Ok(all.into_iter().find(|bound| bound.session.id == session))
 }
 
 /// Moves a session from `at.node` to this node. `client` is the client's request to resume. It is `None` if the session moves

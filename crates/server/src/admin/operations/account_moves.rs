@@ -8,7 +8,7 @@ use conclave_accounts::features::import::login::Extraction;
 use conclave_accounts::features::import::{AccountPlan, ImportRequest, budget, login};
 use conclave_accounts::features::push::PushRequest;
 use conclave_accounts::{Account, AccountRefusal, FullName, Source};
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::pairs::ImportReply;
 use conclave_cluster::unsaved::BUSY_TEXT;
 use conclave_node::accounts::AccountError;
 use conclave_node::{Node, ticks};
@@ -375,7 +375,7 @@ fn check_unbound_name(node: &Node, jid: &BareJid, source: &Source) -> Result<(),
 async fn is_unused(node: &Node, jid: &BareJid, present: &Account) -> Result<bool, AdminError> {
     let probe =
         ImportRequest { account: jid.clone(), generation: present.generation, replaces: false, can_wait: false, steps: None };
-    Ok(present.is_imported && with_retries(|| node.hub.import(&probe)).await? == Verdict::Done)
+    Ok(present.is_imported && with_retries(|| node.hub.import(&probe)).await? == ImportReply::Accepted(()))
 }
 
 fn refusal_of_used(present: &Account, is_new_source: bool) -> AdminError {
@@ -391,9 +391,9 @@ fn refusal_of_used(present: &Account, is_new_source: bool) -> AdminError {
 async fn check_not_busy(node: &Node, jid: &BareJid) -> Result<(), AdminError> {
     let probe = ImportRequest { account: jid.clone(), generation: 0, replaces: false, can_wait: true, steps: None };
     match with_retries(|| node.hub.import(&probe)).await? {
-        Verdict::Busy => Err(AdminError::unavailable(BUSY_TEXT)),
+        ImportReply::Busy => Err(AdminError::unavailable(BUSY_TEXT)),
         // `Declined` means nothing here, because the probe lacks the account's generation.
-        _ => Ok(()),
+        ImportReply::Accepted(()) | ImportReply::Declined => Ok(()),
     }
 }
 
@@ -401,7 +401,7 @@ async fn check_not_busy(node: &Node, jid: &BareJid) -> Result<(), AdminError> {
 async fn store(node: &Node, jid: &BareJid, account: &Account, plan: &AccountPlan, replaces: bool) -> Result<u64, AdminError> {
     let generation = node.accounts.import(jid, account, replaces).await?;
     let request = ImportRequest { account: jid.clone(), generation, replaces, can_wait: false, steps: Some(plan.steps()) };
-    if with_retries(|| node.hub.import(&request)).await? == Verdict::Done {
+    if with_retries(|| node.hub.import(&request)).await? == ImportReply::Accepted(()) {
         return Ok(generation);
     }
     Err(AdminError::invalid("the data was not stored: a disk is full, or the account was used or deleted during the import"))

@@ -3,7 +3,7 @@
 use conclave_accounts::features::import::archive::ImportedMessage;
 use conclave_accounts::features::import::messages::{ImportProgress, MessageBatch, MessageImport};
 use conclave_accounts::features::import::offline::OfflineMessages;
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::pairs::ImportReply;
 use conclave_cluster::unsaved::BUSY_TEXT;
 use conclave_node::{Node, ticks};
 use conclave_xmpp::BareJid;
@@ -122,8 +122,8 @@ impl DirectBatch {
 /// `None` if the home declines.
 async fn ask(node: &Node, request: &MessageImport) -> Result<Option<ImportProgress>, AdminError> {
     match with_retries(|| node.hub.import_messages(request)).await? {
-        Verdict::ImportProgress(progress) => Ok(Some(progress)),
-        Verdict::Busy => Err(AdminError::unavailable(BUSY_TEXT)),
-        _ => Ok(None),
+        ImportReply::Accepted(progress) => Ok(Some(progress)),
+        ImportReply::Busy => Err(AdminError::unavailable(BUSY_TEXT)),
+        ImportReply::Declined => Ok(None),
     }
 }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use conclave_accounts::{AccountIq, vcard};
 use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::pairs::VCardOf;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::crowded;
 use conclave_xmpp::backlog::{Amount, Outgoing};
@@ -39,9 +40,9 @@ impl Requests {
 /// delay the shard if the home did it.
 async fn answer_get(hub: &Hub, handle: &Arc<SessionHandle>, request: AccountIq) {
     let account = &request.account;
-    let result = match hub.ask_own(hub.shard_of(account), RequestKind::VCardOf(account.clone())).await {
-        Ok(Some(Verdict::VCard(vcard))) => vcard::show(vcard.as_ref(), &request),
-        _ => Err(StanzaError::wait("the account's nodes cannot be reached at the moment; try again")),
+    let result = match hub.ask_home(hub.shard_of(account), VCardOf(account.clone())).await {
+        Some(vcard) => vcard::show(vcard.as_ref(), &request),
+        None => Err(StanzaError::wait("the account's nodes cannot be reached at the moment; try again")),
     };
     answer_if_it_fits(handle, request.iq, result);
 }
