@@ -4,7 +4,7 @@
 #   docker compose exec node1 conclave user add romeo
 #
 # The status page is at http://127.0.0.1:9222. The domain and your own certificate are set in .env.
-# ../docs/containers.md has the ports, upgrades and restores.
+# ../docs/guide/containers.md has the steps, and leads to the ports, upgrades and restores.
 #
 # One machine is one point of failure. For a service that survives the loss of a machine, run each node on its own.
 name: conclave

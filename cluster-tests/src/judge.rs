@@ -47,7 +47,7 @@ pub use verdict::{Breach, InvariantVerdict};
 /// At most this many breaches of one invariant are written to `verdicts.json`: a thousand tell no more than a hundred.
 const WRITTEN_MAX: usize = 100;
 
-/// One invariant of `docs/guarantees.md`, and its checker.
+/// One invariant of `docs/reference/guarantees.md`, and its checker.
 pub(crate) struct Promise {
     pub number: &'static str,
     pub title: &'static str,

@@ -1,4 +1,4 @@
-# docs/kubernetes.md is the manual of this chart.
+# docs/guide/kubernetes.md is the manual of this chart.
 
 # Required: the XMPP domain of the accounts, such as example.org. It never changes.
 domain: ""
@@ -16,14 +16,14 @@ imagePullSecrets: []
 # NAME, with which the names of all objects begin. By default it is RELEASE-conclave, or RELEASE if that contains "conclave".
 fullnameOverride: ""
 
-# 3 or more, or 1 for a trial. Before you lower it, remove the nodes: see "Upgrade and scale" in docs/kubernetes.md.
+# 3 or more, or 1 for a trial. Before you lower it, remove the nodes: see "Upgrade and scale" in docs/operations/kubernetes.md.
 replicas: 3
 
 # How long a pod may wait until the others can do without it. After that, the kubelet stops it, safe or not. It has to outlast the
 # refill of another node's full volume: six hours are enough for 100 GiB at 5 MB/s. At least 900, so that an alert comes first.
 terminationGracePeriodSeconds: 21600
 
-# Any setting of docs/configuration.md, with the limits at the same level. A change restarts the pods, one after the other.
+# Any setting of docs/reference/configuration.md, with the limits at the same level. A change restarts the pods in turn.
 # A setting with the scope "service" applies only to a new cluster; change it later with `conclave settings set`.
 settings:
   # New rooms stay when their last occupant leaves.
@@ -159,7 +159,7 @@ forwarder:
   # The volume of the cursor. By default it has the storageClass and the accessMode of the nodes' volumes.
   persistence: {size: 1Gi}
 
-# These values follow from the measured sizes in docs/performance.md. Add the archives and uploaded files to the volume.
+# These values follow from the measured sizes in docs/reference/performance.md. Add the archives and uploaded files to the volume.
 #
 #   accounts    rooms   memory: request, limit   persistence.size   restart on two cores
 #     10,000    5,000   512Mi, 2Gi               10Gi               1 s

@@ -3,7 +3,7 @@ kind: StatefulSet
 metadata: {name: conclave, labels: {app.kubernetes.io/name: conclave}}
 spec:
   serviceName: conclave-peers
-  # To add nodes, raise the number. To take the last pod away, see "Upgrade and scale" in docs/kubernetes.md.
+  # To add nodes, raise the number. To take the last pod away, see "Upgrade and scale" in docs/operations/kubernetes.md.
   replicas: 3
   # A node is ready when a majority runs. One that had to be ready before the next one starts would wait for ever.
   podManagementPolicy: Parallel

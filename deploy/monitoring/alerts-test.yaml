@@ -20,7 +20,8 @@ tests:
               summary: "shard 3 has no home: its rooms and accounts wait (for meta: all logins and changes)"
               description: >-
                 A shard has a home as long as a majority of its replicas runs. Start the nodes that are down;
-                `conclave cluster status` names them, and the shards that wait for them. If their disks are lost, see docs/recovery.md.
+                `conclave cluster status` names them, and the shards that wait for them. If their disks are lost, see
+                docs/operations/recovery.md.
 
   - name: a node that does not answer, beside somebody else's program
     interval: 15s

@@ -13,7 +13,8 @@ groups:
           summary: "shard {{ $labels.shard }} has no home: its rooms and accounts wait (for meta: all logins and changes)"
           description: >-
             A shard has a home as long as a majority of its replicas runs. Start the nodes that are down;
-            `conclave cluster status` names them, and the shards that wait for them. If their disks are lost, see docs/recovery.md.
+            `conclave cluster status` names them, and the shards that wait for them. If their disks are lost, see
+            docs/operations/recovery.md.
 
       - alert: ConclaveNodeDown
         expr: up{job=~".*conclave.*", job!~".*forwarder"} == 0
@@ -49,7 +50,7 @@ groups:
           summary: "the loss of one zone or one machine would stop rooms of {{ $labels.job }}"
           description: >-
             `conclave cluster status` names it. Spread the nodes over three zones, and give each a machine of its own; see
-            docs/zones.md. A trial on one machine does not need this alert.
+            docs/operations/zones.md. A trial on one machine does not need this alert.
 
       - alert: ConclaveClusterGone
         expr: >-
@@ -361,7 +362,7 @@ groups:
           summary: "{{ $labels.job }} is down or has vanished from the targets, so no webhooks are sent"
           description: >-
             Read its log, and start it. The events wait in the cluster. Kubernetes does not replace the pod while its machine is
-            unreachable; see docs/kubernetes.md.
+            unreachable; see docs/operations/kubernetes.md.
 
       - alert: ConclaveForwarderStuck
         expr: time() - conclave_forwarder_progress_timestamp_seconds > 300
@@ -371,7 +372,7 @@ groups:
           summary: "{{ $labels.job }} has made no progress for {{ $value | humanizeDuration }}"
           description: >-
             Its log names the cause. Repair the receiver, or renew the token. If the receiver refuses only one event, you can
-            set that aside; see docs/backend-api.md.
+            set that aside; see docs/applications/backend-api.md.
 
       # In a backlog, a page from a quiet shard can still have only new events.
       - alert: ConclaveForwarderBehind

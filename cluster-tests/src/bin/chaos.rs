@@ -1,4 +1,4 @@
-//! The program `chaos`; see `docs/testing.md`.
+//! The program `chaos`; see `docs/internals/testing.md`.
 
 use std::process::ExitCode;
 

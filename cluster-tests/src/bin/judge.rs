@@ -1,4 +1,4 @@
-//! The program `judge`; see `docs/testing.md`.
+//! The program `judge`; see `docs/internals/testing.md`.
 
 use std::process::ExitCode;
 

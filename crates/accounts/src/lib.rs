@@ -3,7 +3,7 @@
 //! As with rooms, each request is decided once, the log stores the decision, and every replica applies it. This crate has no
 //! clock, no I/O and no randomness.
 //!
-//! The crate keeps invariant I19 of `docs/guarantees.md`: a stanza reaches only sessions that its recipient has bound.
+//! The crate keeps invariant I19 of `docs/reference/guarantees.md`: a stanza reaches only sessions that its recipient has bound.
 
 #![warn(missing_docs)]
 

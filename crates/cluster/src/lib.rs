@@ -4,7 +4,7 @@
 //!
 //! This crate is pure: it has no transport, no clock and no storage.
 //!
-//! It keeps these invariants of `docs/guarantees.md`:
+//! It keeps these invariants of `docs/reference/guarantees.md`:
 //!
 //! - One log gives each room one order (I1, I7).
 //! - Each frame names the previous one, so an edge detects a gap (I2).

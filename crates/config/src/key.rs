@@ -14,7 +14,7 @@ pub(super) struct Key {
     pub help: &'static str,
     pub scope: Scope,
     pub topic: Topic,
-    /// The key's sort position in its section of `docs/configuration.md`.
+    /// The key's sort position in its section of `docs/reference/configuration.md`.
     #[cfg(test)]
     pub rank: u8,
     pub parser: FieldParser,

@@ -3,7 +3,7 @@
 //!
 //! Every setting is one row in `table.rs`, and can be given in all three ways. `draft.rs` has the checks that involve several
 //! settings. `service_terms.rs` reads and writes those that the cluster keeps for all nodes. An invalid setting stops the start,
-//! and the error lists the invalid ones. `reference.rs` generates `docs/configuration.md` from the table.
+//! and the error lists the invalid ones. `reference.rs` generates `docs/reference/configuration.md` from the table.
 
 #[macro_use]
 mod macros;

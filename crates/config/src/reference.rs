@@ -1,5 +1,5 @@
-//! Generates the reference in `docs/configuration.md` from the table of settings, and checks that the page is up to date.
-//! `UPDATE_EXPECT=1` rewrites everything below the marker.
+//! Generates the reference in `docs/reference/configuration.md` from the table of settings, and checks that the page is up to
+//! date. `UPDATE_EXPECT=1` rewrites everything below the marker.
 
 use std::path::Path;
 
@@ -17,9 +17,9 @@ const COLUMNS_MAX: usize = 100;
 
 #[test]
 fn the_page_describes_every_setting_as_the_program_has_it() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/configuration.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/configuration.md");
     let page = std::fs::read_to_string(&path).unwrap();
-    let (introduction, _) = page.split_once(MARKER).expect("docs/configuration.md has the marker");
+    let (introduction, _) = page.split_once(MARKER).expect("docs/reference/configuration.md has the marker");
     expect_file![path].assert_eq(&format!("{introduction}{MARKER}{}", reference()));
 }
 

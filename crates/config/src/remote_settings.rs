@@ -62,7 +62,7 @@ fn unit_text(key: &Key) -> Option<&'static str> {
 
 #[test]
 fn the_manual_names_exactly_the_settings_that_need_the_admin_socket() {
-    let manual = include_str!("../../../docs/http-api.md");
+    let manual = include_str!("../../../docs/applications/http-api.md");
     let (_, rest) = manual.split_once("| Read-only settings |").unwrap();
     let (table, _) = rest.split_once("\n\n").unwrap();
 

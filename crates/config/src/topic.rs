@@ -1,4 +1,4 @@
-//! The topics under which `docs/configuration.md` and the console list the settings.
+//! The topics under which `docs/reference/configuration.md` and the console list the settings.
 
 macro_rules! topics {
     ($($topic:ident: $title:literal,)+) => {

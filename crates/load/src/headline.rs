@@ -1,4 +1,4 @@
-//! The figures and charts of `docs/performance.md`. Each part is a command line of another benchmark.
+//! The figures and charts of `docs/reference/performance.md`. Each part is a command line of another benchmark.
 
 mod charts;
 mod results;

@@ -79,7 +79,8 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum What {
-    /// The figures and charts of docs/performance.md: runs kills, freezes, day, compare, hidden and site with one program
+    /// The figures and charts of docs/reference/performance.md: runs kills, freezes, day, compare, hidden and site with one
+    /// program
     Headline(headline::Headline),
     /// All loads on Conclave, ejabberd, Prosody and etcd, which run side by side and take turns. Needs Debian's packages ejabberd,
     /// prosody and etcd-server

@@ -21,7 +21,7 @@ use crate::compare::SETTINGS;
 use crate::figures::Distribution;
 use crate::room::address;
 
-/// I20 of `docs/guarantees.md`.
+/// I20 of `docs/reference/guarantees.md`.
 const RECOVERY_MAX: Duration = Duration::from_secs(3);
 /// A client that is not served after this time has failed.
 const RETURN_MAX: Duration = Duration::from_secs(120);

@@ -7,8 +7,8 @@
 //! This crate does not know that there is more than one node. It has no clock, no I/O and no random numbers: the caller passes
 //! time and secrets in with the [`Context`], and gets back [`Effect`]s that say what to send.
 //!
-//! This crate upholds two groups of invariants of `docs/guarantees.md`. The rules decide each request once, on a state that
-//! includes all earlier decisions (I9 to I12). Each effect names its audience and what that audience may see (I19).
+//! This crate upholds two groups of invariants of `docs/reference/guarantees.md`. The rules decide each request once, on a state
+//! that includes all earlier decisions (I9 to I12). Each effect names its audience and what that audience may see (I19).
 
 #![warn(missing_docs)]
 

@@ -14,8 +14,8 @@
 //! node         all parts together
 //! ```
 //!
-//! Invariants of `docs/guarantees.md` that this crate keeps: a stopping node hands over first (I20), a session can resume at any
-//! node (I17), and every queue has a bound (I23).
+//! Invariants of `docs/reference/guarantees.md` that this crate keeps: a stopping node hands over first (I20), a session can
+//! resume at any node (I17), and every queue has a bound (I23).
 
 pub mod accounts;
 pub mod listeners;

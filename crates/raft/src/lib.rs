@@ -17,9 +17,9 @@
 //! Limits: a proposal with an unknown outcome may still commit later, so the caller must detect duplicates. A node without peers
 //! does not survive the loss of its disk. After a power loss, a corrupt last disk frame of the log looks like a torn write.
 //!
-//! This crate keeps these invariants of `docs/guarantees.md`: an acknowledged entry is on disk on a majority (I3), a minority
-//! passes no barrier (I18), a dead leader is replaced at once (I20), every replica gets the same entries (I21), and old entries
-//! are purged (I23).
+//! This crate keeps these invariants of `docs/reference/guarantees.md`: an acknowledged entry is on disk on a majority (I3), a
+//! minority passes no barrier (I18), a dead leader is replaced at once (I20), every replica gets the same entries (I21), and old
+//! entries are purged (I23).
 
 #![warn(missing_docs)]
 

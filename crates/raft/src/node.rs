@@ -368,7 +368,8 @@ impl RaftNode {
 
         if says_old_copy(&reason) {
             reason.push_str(
-                " If the wrong volume is mounted, mount the right one instead. See \"An old disk\" in docs/recovery.md.",
+                " If the wrong volume is mounted, mount the right one instead. See \"An old disk\" in \
+                 docs/operations/recovery.md.",
             );
 
             let dir = self.0.settings.dir.clone();

@@ -36,7 +36,7 @@
 //!
 //! # Faults
 //!
-//! [`play_on`] also plays the steps that `docs/drill.md` adds to the language, such as `Mara's node is killed`.
+//! [`play_on`] also plays the steps that `docs/reference/drill.md` adds to the language, such as `Mara's node is killed`.
 //!
 //! # What is not here
 //!

@@ -3,7 +3,8 @@
 //!
 //! This crate writes, syncs and reads the files. The caller decides what the disk frames mean.
 //!
-//! The crate keeps invariant I3 of `docs/guarantees.md`: a synced disk frame is either read back or reported as damaged.
+//! The crate keeps invariant I3 of `docs/reference/guarantees.md`: a synced disk frame is either read back or reported as
+//! damaged.
 
 pub mod error;
 pub mod frame;

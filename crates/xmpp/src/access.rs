@@ -184,7 +184,7 @@ mod tests {
 
     #[test]
     fn the_manual_has_the_table() {
-        const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/access.md");
+        const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/access.md");
         const MARKER: &str = "cargo test --workspace --lib access:: -->\n";
 
         let sanctions = [
@@ -218,7 +218,7 @@ mod tests {
             table += &format!("| {name} | {} |\n", cells.join(" | "));
         }
 
-        let page = include_str!("../../../docs/access.md");
+        let page = include_str!("../../../docs/reference/access.md");
         let (prose, _) = page.split_once(MARKER).expect("the page has the marker");
         expect_test::expect_file![PAGE].assert_eq(&format!("{prose}{MARKER}\n{table}"));
     }

@@ -1,7 +1,7 @@
 //! The features that a cluster may still lack: those above the lowest feature level at which this program serves.
 //!
 //! A node uses such a feature only once the cluster has its level, because older nodes could not read the resulting records and
-//! requests. The level of a released feature never changes. `docs/formats.md` lists what the lower levels have brought.
+//! requests. The level of a released feature never changes. `docs/internals/formats.md` lists what the lower levels have brought.
 
 macro_rules! features {
     ($(#[doc = $summary:literal] $name:ident = $level:literal,)*) => {
@@ -22,7 +22,7 @@ macro_rules! features {
                 }
             }
 
-            /// The sentence that describes this feature in `docs/formats.md`.
+            /// The sentence that describes this feature in `docs/internals/formats.md`.
             pub fn summary(self) -> &'static str {
                 match self {
                     $(Feature::$name => $summary.trim_start(),)*

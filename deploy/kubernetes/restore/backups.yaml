@@ -1,4 +1,4 @@
-# Reads the volume of the chart's backups, see docs/kubernetes.md.
+# Reads the volume of the chart's backups, see docs/operations/kubernetes.md.
 apiVersion: v1
 kind: Pod
 metadata: {name: conclave-backups, labels: {app.kubernetes.io/name: conclave-backups}}

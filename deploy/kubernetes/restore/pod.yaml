@@ -1,4 +1,5 @@
-# Restores a backup from its standard input into a new volume for conclave-0, see docs/kubernetes.md. Give it your image.
+# Restores a backup from its standard input into a new volume for conclave-0, see docs/operations/kubernetes.md.
+# Give it your image.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: data-conclave-0, labels: {app.kubernetes.io/name: conclave}}

@@ -22,7 +22,7 @@ from .web_chat import WebChat, Witness
 
 CLIENT_PORTS = 443, 5222, 5223
 
-# Parts of the three commands of docs/drill.md that the case `drill` runs.
+# Parts of the three commands of docs/operations/drill.md that the case `drill` runs.
 DRILLS = "examples/drills", "--live\n", "--kill"
 
 Outage = Callable[[Site, Meeting], None]
@@ -88,9 +88,9 @@ def replace_first_disk(site: Site) -> None:
 
 
 def drill(site: Site) -> None:
-    """Runs the commands of docs/drill.md, whose clients find the machines by DNS."""
+    """Runs the commands of docs/operations/drill.md, whose clients find the machines by DNS."""
     site.first.run(site.installation())
-    page = (ROOT / "docs/drill.md").read_text()
+    page = (ROOT / "docs/operations/drill.md").read_text()
     examples, talk, kills = (next(block for block in code_blocks(page) if part in block) for part in DRILLS)
 
     assert "talk: passed" in site.first.run(talk)

@@ -1,10 +1,10 @@
-"""The commands and the firewall of docs/team.md."""
+"""The commands and the firewall of docs/guide/team.md."""
 
 import re
 
 from peers.lab import ROOT
 
-TEXT = (ROOT / "docs/team.md").read_text()
+TEXT = (ROOT / "docs/guide/team.md").read_text()
 
 
 class Page:

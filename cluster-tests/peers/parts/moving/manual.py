@@ -1,4 +1,4 @@
-"""The settings and commands of docs/moving-in.md."""
+"""The settings and commands of docs/guide/moving.md."""
 
 import asyncio
 import re
@@ -8,7 +8,7 @@ from ...lab import call
 
 
 def blocks(heading: str, language: str) -> list[str]:
-    return manual.blocks("moving-in.md", heading, language)
+    return manual.blocks("guide/moving.md", heading, language)
 
 
 async def shell(script: str) -> str:

@@ -24,7 +24,7 @@ def call_in_time(*command: str | Path) -> str:
 
 
 def follow(heading: str) -> None:
-    for script in manual.blocks("programs.md", heading, "sh"):
+    for script in manual.blocks("guide/scripts.md", heading, "sh"):
         call_in_time("bash", "-ec", script.replace("PASSWORD", PASSWORD))
 
 

@@ -129,9 +129,12 @@ mod tests {
 
     #[test]
     fn the_page_of_guarantees_has_the_same_promises() {
-        let page = include_str!("../../../../docs/guarantees.md");
+        let page = include_str!("../../../../docs/reference/guarantees.md");
         for (number, words) in WORDS {
-            assert!(page.contains(&format!("\n| {number} | {words} |")), "docs/guarantees.md words {number} differently");
+            assert!(
+                page.contains(&format!("\n| {number} | {words} |")),
+                "docs/reference/guarantees.md words {number} differently"
+            );
         }
     }
 }

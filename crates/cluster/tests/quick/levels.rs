@@ -152,7 +152,7 @@ fn entries_of_a_later_level_have_fields_that_an_earlier_one_does_not_know() {
 
 #[test]
 fn the_manual_lists_each_feature_of_the_newest_level() {
-    let page = include_str!("../../../../docs/formats.md");
+    let page = include_str!("../../../../docs/internals/formats.md");
     let row = page.lines().find(|line| line.starts_with(&format!("| {FEATURE_LEVEL} |"))).expect("the level has a row");
     let listed = row.split('|').map(str::trim).nth(3).unwrap();
 

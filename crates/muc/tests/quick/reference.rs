@@ -1,11 +1,11 @@
-//! Generates the table of options in `docs/rooms.md` from the configuration form, and checks that the page is up to date.
-//! `UPDATE_EXPECT=1` rewrites everything below the marker.
+//! Generates the table of options in `docs/reference/rooms.md` from the configuration form, and checks that the page is up to
+//! date. `UPDATE_EXPECT=1` rewrites everything below the marker.
 
 use conclave_muc::config::{RoomConfig, short_name};
 use conclave_xmpp::{Field, FieldKind};
 use expect_test::expect_file;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/rooms.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/rooms.md");
 
 const MARKER: &str =
     "<!-- Generated below this line. Update: UPDATE_EXPECT=1 cargo test --workspace --test quick reference:: -->\n";
@@ -15,7 +15,7 @@ const HEADER: &str = "| Option | Meaning | Values | Default |\n|---|---|---|---|
 #[test]
 fn the_manual_lists_every_room_option() {
     let page = std::fs::read_to_string(PAGE).unwrap();
-    let (introduction, _) = page.split_once(MARKER).expect("docs/rooms.md has the marker");
+    let (introduction, _) = page.split_once(MARKER).expect("docs/reference/rooms.md has the marker");
 
     let rows: String = RoomConfig::default().fields().map(|field| row(&field)).collect();
     expect_file![PAGE].assert_eq(&format!("{introduction}{MARKER}\n{HEADER}{rows}"));

@@ -266,7 +266,7 @@ fn forked_peer(cluster: &Cluster, members: &[u32]) -> Option<String> {
     let node = members.iter().find(|node| cluster.raft().has_forked(raft_id(**node)))?;
     Some(format!(
         "the cluster has two histories, and node {node} may have the only copy of acknowledged data; keep all data directories, \
-         and follow \"Two histories\" in docs/recovery.md"
+         and follow \"Two histories\" in docs/operations/recovery.md"
     ))
 }
 

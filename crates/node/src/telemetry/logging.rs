@@ -1,7 +1,7 @@
 //! What the node writes to standard error while it runs.
 //!
 //! Important events have names that do not change: `info!(name: "home_taken", …)`. Each format shows them as `event`, and
-//! `docs/events.md` lists them.
+//! `docs/reference/events.md` lists them.
 
 mod escape;
 mod lines;

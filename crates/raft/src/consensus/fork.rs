@@ -53,7 +53,7 @@ fn exit(replica: &Replica, leader: Vote, Fork { ours, theirs }: Fork) -> String 
     let reason = format!(
         "group {} has two histories: this node has applied entry {} of term {}, but the leader, node {}, has entry {} of term {}. \
          Another node ran on an old copy of its disk, and this node may have the only copy of acknowledged data. Keep all data \
-         directories, and follow \"Two histories\" in docs/recovery.md",
+         directories, and follow \"Two histories\" in docs/operations/recovery.md",
         replica.group, ours.index, ours.leader_id.term, leader.leader_id.node_id, theirs.index, theirs.leader_id.term
     );
 

@@ -1,4 +1,4 @@
-//! What `deploy/monitoring` and `docs/events.md` say is true of the program.
+//! What `deploy/monitoring` and `docs/reference/events.md` say is true of the program.
 
 mod reference;
 
@@ -159,7 +159,7 @@ fn listed(events: &str, heading: &str) -> BTreeSet<String> {
 
 #[test]
 fn the_list_of_events_is_that_of_the_program() {
-    let events = read_to_string(project().join("docs/events.md")).unwrap();
+    let events = read_to_string(project().join("docs/reference/events.md")).unwrap();
     let mut all = Vec::new();
     for folder in std::fs::read_dir(project().join("crates")).unwrap().map(|folder| folder.unwrap().path().join("src")) {
         if folder.exists() {

@@ -1,4 +1,4 @@
-//! The example of `docs/applications.md`, started by its documented command and used in real browsers.
+//! The example of `docs/applications/live-chat.md`, started by its documented command and used in real browsers.
 
 mod conversations;
 
@@ -84,7 +84,7 @@ impl LiveChat {
     /// Runs a copy of the example, so that npm writes nothing into the sources.
     fn start(environment: &[(&str, &str)]) -> LiveChat {
         let project = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-        let manual = fs::read_to_string(project.join("docs/applications.md")).unwrap();
+        let manual = fs::read_to_string(project.join("docs/applications/live-chat.md")).unwrap();
         let documented = manual.lines().skip_while(|line| *line != "```sh").nth(1).unwrap();
 
         let dir = tempfile::tempdir().unwrap();

@@ -24,8 +24,23 @@ use crate::common::CONCLAVE;
 use page::Section;
 use site::Site;
 
-const PAGES: [&str; 7] =
-    ["operations.md", "upgrades.md", "backups.md", "monitoring.md", "recovery.md", "accounts.md", "rooms.md"];
+const PAGES: [&str; 15] = [
+    "operations/cluster.md",
+    "operations/disk-space.md",
+    "operations/upgrades.md",
+    "operations/backups.md",
+    "operations/monitoring.md",
+    "operations/recovery.md",
+    "operations/complaints.md",
+    "guide/accounts.md",
+    "guide/rooms.md",
+    "guide/spam.md",
+    "reference/accounts.md",
+    "reference/rooms.md",
+    "reference/replicas.md",
+    "reference/backups.md",
+    "reference/metrics.md",
+];
 
 /// The title of a section or of a situation in recovery's table, and the function that follows it.
 struct Procedure(&'static str, fn(&mut Site, &Section));
@@ -62,7 +77,7 @@ const REPLACEMENTS: &[Procedure] = &[
 ];
 
 const BACKUPS: &[Procedure] = &[
-    Procedure("Operations", outages::inspect),
+    Procedure("Run the cluster", outages::inspect),
     Procedure("Add an account", accounts::add),
     Procedure("Invite people", accounts::invite),
     Procedure("Reset a password", accounts::reset),
@@ -106,7 +121,7 @@ const EXCEPTIONS: &[(&str, &str)] = &[
     // The description of a metric names this. "Upgrade" runs it.
     ("All metrics", "conclave cluster upgrade"),
     // These concern one process, whatever its cluster: see the tests `certificate` and `open_files`.
-    ("Operations", "conclave reload"),
+    ("Run the cluster", "conclave reload"),
     ("Alarms", "prlimit "),
     // This concerns one process and its backend: see the quick tests `backend_questions`.
     ("Dependencies", "conclave serve --check"),

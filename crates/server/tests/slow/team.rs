@@ -1,4 +1,4 @@
-//! Follows "Three machines with HAProxy and certbot" of docs/install.md, up to the first message.
+//! Follows "Three machines with HAProxy and certbot" of docs/guide/haproxy.md, up to the first message.
 //! Needs `haproxy`, `openssl` and `npm`.
 
 mod machine;
@@ -80,7 +80,7 @@ fn in_an_outage_a_machine_refuses_clients_and_keeps_the_console() {
 }
 
 fn steps() -> Vec<Section> {
-    let sections = Section::all("install.md").into_iter();
+    let sections = Section::all("guide/haproxy.md").into_iter();
     let layout = sections.skip_while(|section| section.title != "Three machines with HAProxy and certbot");
     layout.skip(1).take_while(|section| section.title.starts_with(char::is_numeric)).collect()
 }
@@ -163,7 +163,7 @@ impl Site {
 
         self.await_api(8443, "/console/");
 
-        let manual = page::read("docs/backend-api.md");
+        let manual = page::read("docs/applications/backend-api.md");
         let forwarders_port = between(&manual, "OPTIONS=--api https://10.0.0.1:", ",").parse().unwrap();
         self.await_api(forwarders_port, "/v1/openapi.json");
     }

@@ -1,5 +1,5 @@
-//! Admission to a session's queue (invariant I24 in `docs/guarantees.md`). The fuller the queue is, the fewer kinds of stanzas it
-//! accepts:
+//! Admission to a session's queue (invariant I24 in `docs/reference/guarantees.md`). The fuller the queue is, the fewer kinds of
+//! stanzas it accepts:
 //!
 //! | Share of the limits | Accepted up to that share |
 //! |---|---|

@@ -202,7 +202,10 @@ impl LastCopies {
     pub fn at(node: u32, status: &ClusterStatus) -> Option<LastCopies> {
         let can_be_fetched = status.nodes.iter().any(|line| line.node == node && !line.is_away());
         if !can_be_fetched && status.view().has_two_histories {
-            return Some(LastCopies { shards: "one of two histories (see docs/recovery.md)".to_owned(), can_be_fetched });
+            return Some(LastCopies {
+                shards: "one of two histories (see docs/operations/recovery.md)".to_owned(),
+                can_be_fetched,
+            });
         }
         Some(LastCopies { shards: status.only_whole_at(node)?, can_be_fetched })
     }

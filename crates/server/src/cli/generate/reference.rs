@@ -1,4 +1,4 @@
-//! Generates the reference in `docs/commands.md` from the command tree, and checks that the page is up to date.
+//! Generates the reference in `docs/reference/commands.md` from the command tree, and checks that the page is up to date.
 //! `UPDATE_EXPECT=1` rewrites everything below the marker.
 
 use clap::{Arg, Command, CommandFactory};
@@ -6,14 +6,14 @@ use expect_test::expect_file;
 
 use super::{ConclaveArgs, below};
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/commands.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/commands.md");
 
 const MARKER: &str = "<!-- Generated below this line. Update: UPDATE_EXPECT=1 cargo test --workspace --lib reference:: -->\n";
 
 #[test]
 fn the_manual_lists_every_command() {
     let page = std::fs::read_to_string(PAGE).unwrap();
-    let (introduction, _) = page.split_once(MARKER).expect("docs/commands.md has the marker");
+    let (introduction, _) = page.split_once(MARKER).expect("docs/reference/commands.md has the marker");
 
     let mut program = ConclaveArgs::command().disable_help_subcommand(true);
     program.build();
@@ -60,7 +60,7 @@ fn section(command: &Command, path: &str) -> String {
     text
 }
 
-/// The page's introduction explains how commands find their node, and `docs/configuration.md` the settings.
+/// The page's introduction explains how commands find their node, and `docs/reference/configuration.md` the settings.
 fn is_listed(argument: &Arg) -> bool {
     let is_setting = matches!(argument.get_help_heading(), Some("Settings" | "Limits"));
     let is_help = argument.get_long() == Some("help");

@@ -1,5 +1,6 @@
-//! Checks that `docs/monitoring.md` explains every alert, alarm and reason, and generates its table of metrics from those of a
-//! node and a forwarder. `UPDATE_EXPECT=1` rewrites everything below the marker.
+//! Checks that `docs/operations/monitoring.md` explains every alert, alarm and reason. Generates the table in
+//! `docs/reference/metrics.md` from the metrics of a node and a forwarder. `UPDATE_EXPECT=1` rewrites everything below the
+//! marker.
 
 use std::collections::BTreeSet;
 use std::fs::read_to_string;
@@ -10,16 +11,16 @@ use super::{known, project};
 use crate::common::{DevServer, between};
 use crate::events::forwarder_metrics;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/monitoring.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/metrics.md");
 
 const MARKER: &str =
     "<!-- Generated below this line. Update: UPDATE_EXPECT=1 cargo test --workspace --test quick reference:: -->\n";
 
-/// One test has all checks, because another would read the page while this one rewrites it.
 #[test]
 fn the_manual_explains_every_alert_alarm_and_metric() {
     let page = read_to_string(PAGE).unwrap();
-    let (prose, _) = page.split_once(MARKER).expect("docs/monitoring.md has the marker");
+    let (introduction, _) = page.split_once(MARKER).expect("docs/reference/metrics.md has the marker");
+    let prose = &read_to_string(project().join("docs/operations/monitoring.md")).unwrap();
     check_alerts(prose);
 
     let metrics = DevServer::start().metrics() + &forwarder_metrics();
@@ -30,7 +31,7 @@ fn the_manual_explains_every_alert_alarm_and_metric() {
         label_values(&metrics, &["conclave_refused_total", "conclave_turned_away_total", "conclave_backend_questions_total"]);
     assert_eq!(explained(prose, "| Reason | Meaning | What to do |"), reasons);
 
-    expect_file![PAGE].assert_eq(&format!("{prose}{MARKER}\n{}", metrics_table(&metrics)));
+    expect_file![PAGE].assert_eq(&format!("{introduction}{MARKER}\n{}", metrics_table(&metrics)));
 }
 
 fn check_alerts(page: &str) {
@@ -40,7 +41,7 @@ fn check_alerts(page: &str) {
     for rule in rules.split("- alert: ").skip(1) {
         let name = rule.lines().next().unwrap();
         let row = format!("| `{name}` | {} |", between(rule, "{severity: ", "}"));
-        assert!(page.contains(&row), "docs/monitoring.md lacks a row that begins with {row}");
+        assert!(page.contains(&row), "docs/operations/monitoring.md lacks a row that begins with {row}");
         names.insert(name.to_owned());
     }
 

@@ -103,7 +103,7 @@ pub fn replace_disks(site: &mut Site, section: &Section) {
 
 fn invite(site: &mut Site, machine: usize) {
     let peer = site.cluster[machine].peer;
-    let script = Section::find(&["install.md"], "By invitation").script("cluster invite").with("10.0.0.2:7400", peer);
+    let script = Section::find(&["guide/install.md"], "By invitation").script("cluster invite").with("10.0.0.2:7400", peer);
     let script = script.with("conclave serve --config conclave.toml", "");
     let (on_member, on_newcomer) = script.split_once("\n\n").unwrap();
 

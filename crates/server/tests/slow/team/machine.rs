@@ -1,4 +1,4 @@
-//! A machine of docs/install.md: a directory and a loopback address, with a real node and a real HAProxy.
+//! A machine of docs/guide/haproxy.md: a directory and a loopback address, with a real node and a real HAProxy.
 
 use std::fs;
 use std::io::Write;

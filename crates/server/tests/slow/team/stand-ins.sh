@@ -1,5 +1,6 @@
 #!/bin/sh
-# Stands in for the programs of docs/install.md that would reach beyond the test. The working directory is the machine's root.
+# Stands in for the programs of docs/guide/haproxy.md that would reach beyond the test. The working directory is
+# the machine's root.
 
 scp() { cp "$1" "$2" "../$(echo "${3#root@}" | tr -d :)"; }
 
