@@ -153,11 +153,12 @@ fn entries_of_a_later_level_have_fields_that_an_earlier_one_does_not_know() {
 #[test]
 fn the_manual_lists_each_feature_of_the_newest_level() {
     let page = include_str!("../../../../docs/internals/formats.md");
-    let row = page.lines().find(|line| line.starts_with(&format!("| {FEATURE_LEVEL} |"))).expect("the level has a row");
-    let listed = row.split('|').map(str::trim).nth(3).unwrap();
+    let table = page.lines().skip_while(|line| !line.starts_with("| Level |")).take_while(|line| line.starts_with('|'));
+    let rows = table.filter(|line| line.starts_with(&format!("| {FEATURE_LEVEL} |")));
+    let listed: Vec<&str> = rows.map(|row| row.split('|').map(str::trim).nth(3).unwrap()).collect();
 
     let newest = Feature::ALL.iter().filter(|feature| feature.level() == FEATURE_LEVEL);
     let summaries: Vec<&str> = newest.map(|feature| feature.summary()).collect();
 
-    assert_eq!(listed, summaries.join(" "));
+    assert_eq!(listed.join(" "), summaries.join(" "));
 }
