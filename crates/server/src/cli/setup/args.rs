@@ -74,8 +74,7 @@ pub struct SetupArgs {
     /// How long uploaded files are kept: a number of days, or "forever" [default: as long as messages; --acme asks in a terminal]
     #[arg(long, value_name = "DAYS", requires = "domain")]
     pub(super) keep_files: Option<Retention>,
-    /// The number of shards, the same on each machine. It cannot be changed later. With 3, a site that stays on three machines needs
-    /// less CPU time [default: 16]
+    /// The number of shards, the same on each machine. It cannot be changed later [default: 16]
     #[arg(long, value_name = "NUMBER", value_parser = value_parser!(u16).range(1..=1_024), requires = "domain")]
     pub(super) shards: Option<u16>,
     /// Install Converse.js, the web chat, from this file or URL, and check its hash. Without a value, download its makers'
