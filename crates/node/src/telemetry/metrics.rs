@@ -277,7 +277,7 @@ impl Metrics {
             ("remote_removals", "Seats that remote occupants lost with their session (status 333)", &self.remote_removals),
             (
                 "messages_dropped",
-                "Messages of strangers that were dropped, because an error would tell who is offline",
+                "Messages of non-contacts that were dropped, because an error would tell who is offline",
                 &self.messages_dropped,
             ),
             ("reports", "Valid reports of spam", &self.reports),

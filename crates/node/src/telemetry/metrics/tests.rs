@@ -76,7 +76,7 @@ fn every_metric_has_a_name_a_type_and_a_help() {
         # TYPE conclave_remote_ghosts counter
         # HELP conclave_remote_removals Seats that remote occupants lost with their session (status 333).
         # TYPE conclave_remote_removals counter
-        # HELP conclave_messages_dropped Messages of strangers that were dropped, because an error would tell who is offline.
+        # HELP conclave_messages_dropped Messages of non-contacts that were dropped, because an error would tell who is offline.
         # TYPE conclave_messages_dropped counter
         # HELP conclave_reports Valid reports of spam.
         # TYPE conclave_reports counter
