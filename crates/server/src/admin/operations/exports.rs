@@ -27,7 +27,8 @@ pub const EXPORT_NAMES_MAX: usize = 200;
 const FIRST_WAVE_NAMES: usize = 4;
 
 /// The same once they have turned out small. Reads that begin together share wake-ups, and those of one shard a read barrier.
-const WAVE_NAMES_MAX: usize = 16;
+/// Larger waves would keep the queries of clients waiting for an archive reader.
+const WAVE_NAMES_MAX: usize = 8;
 
 /// The maximum size of the pages in one response. JSON can double it.
 const PAGES_BYTES_MAX: usize = 6 * 1024 * 1024;

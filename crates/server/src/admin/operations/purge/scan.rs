@@ -27,8 +27,8 @@ const PAGES_MAX: u32 = 20;
 const STEP_MAX: Duration = Duration::from_secs(5);
 
 /// How many rooms are probed for a match at once. Their requests then share the wake-ups of the node's threads, which cost more
-/// than a search without a match. A node runs no more archive queries at once.
-const PROBES_ABREAST: usize = 8;
+/// than a search without a match. This is half of a node's archive readers, so clients keep the others.
+const PROBES_ABREAST: usize = 4;
 
 pub(super) struct Scan<'a> {
     node: &'a Node,
