@@ -56,12 +56,10 @@ impl Output {
         let date = Timestamp(time.saturating_mul(1000)).to_string().replace(['-', ':'], "").replace(".000", "");
         let dated = with_suffix(path, &format!(".{date}"));
         file.sync().and_then(|()| fs::rename(&path, &dated)).map_err(|cause| refused(failed(&self.name, &cause)))?;
+        complain(&format!("the earlier backup stays as {}, because {reason}", dated.display()));
 
         // Otherwise a power loss could undo this rename but keep the next one, which would replace the earlier backup.
-        sync_parent(&dated).map_err(|cause| refused(failed(&self.name, &cause)))?;
-
-        complain(&format!("the earlier backup stays as {}, because {reason}", dated.display()));
-        Ok(())
+        sync_parent(&dated).map_err(|cause| refused(failed(&self.name, &cause)))
     }
 
     /// Completes the backup.
