@@ -1,6 +1,6 @@
 //! Raises the data of older releases to the lowest feature level at which this version serves.
 
-use super::{FEATURE_LEVEL_MIN, Meta, MetaChange};
+use super::{FEATURE_LEVEL_MIN, Meta, MetaChange, ServiceSettings};
 use crate::erasure::Limit;
 
 /// The first level at which `archive_days` has deleted anything.
@@ -16,13 +16,20 @@ impl Meta {
             return None;
         }
 
-        let mut changes = vec![MetaChange::FeatureLevel(FEATURE_LEVEL_MIN)];
+        let mut unlimited = ServiceSettings::new();
 
         // Such a cluster has kept its histories for ever. A period that nobody has seen in effect must not erase them.
-        if level < ARCHIVES_LEVEL || Limit::ArchiveDays.value_in(&self.service).is_none() {
-            changes.push(MetaChange::Service([(Limit::ArchiveDays.key().to_owned(), "0".to_owned())].into()));
+        if level < ARCHIVES_LEVEL || !self.service.contains_key(Limit::ArchiveDays.key()) {
+            unlimited.insert(Limit::ArchiveDays.key().to_owned(), "0".to_owned());
         }
-        Some(changes)
+
+        // Meta would otherwise learn the default `archive`. The previous release cannot read that, and would keep files 30 days.
+        if !self.service.contains_key(Limit::FilesDays.key()) {
+            unlimited.insert(Limit::FilesDays.key().to_owned(), "0".to_owned());
+        }
+
+        let settings = (!unlimited.is_empty()).then_some(MetaChange::Service(unlimited));
+        Some([MetaChange::FeatureLevel(FEATURE_LEVEL_MIN)].into_iter().chain(settings).collect())
     }
 }
 
@@ -49,6 +56,7 @@ mod tests {
 
             assert_eq!(meta.topology().feature_level(), FEATURE_LEVEL_MIN);
             assert_eq!(meta.service()["archive_days"], after, "level {level}");
+            assert_eq!(meta.service()["files_days"], "0");
         }
     }
 

@@ -59,7 +59,6 @@ fn page(iq: &RoomIq, rows: impl Iterator<Item = Element>) -> Outcome {
     iq.result(Some(&Element::new("query", ns::MUC_ADMIN).with_children(rows.take(rows_max(iq)))))
 }
 
-/// A node of an older version names no page, and gets all rows.
 fn rows_max(iq: &RoomIq) -> usize {
     iq.payload.attribute("max").and_then(|max| max.parse().ok()).unwrap_or(usize::MAX)
 }

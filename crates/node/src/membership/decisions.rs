@@ -10,8 +10,7 @@ use conclave_raft::{GroupRefusal, Leader, Leadership, NodeId, NotCommitted};
 use tokio::time::timeout;
 use tracing::info;
 
-use super::migration::{Migration, too_old};
-use super::{Inner, number_of};
+use super::{Inner, migration, number_of};
 use crate::locks::Locked;
 
 /// How long the leader waits for its own replica to apply committed entries.
@@ -105,10 +104,10 @@ async fn migrate(inner: &Inner, leadership: Leadership) -> Result<(), Outcome> {
     let Some(changes) = meta.migration() else { return Ok(()) };
     let level = meta.topology().feature_level();
 
-    // This node has learned the level only after its start, so it may have followers that cannot read the raise.
-    if inner.migration != Migration::Due {
-        inner.fail(too_old(level));
-        return Err(Outcome::Unknown(too_old(level)));
+    // A node that has learned the level only after its start may have followers that cannot read the raise.
+    if let Err(reason) = migration::check_expected(inner).await {
+        inner.fail(reason.clone());
+        return Err(Outcome::Unknown(reason));
     }
 
     info!(name: "migration_began", "migrating from feature level {level} to {FEATURE_LEVEL_MIN}");

@@ -116,6 +116,19 @@ pub(super) async fn follow(inner: Arc<Inner>) {
     }
 }
 
+/// Fails if the local meta needs a migration that this node has not expected at its start. That happens if the marker has
+/// outlived its data, as when an older copy is put over the directory. The next start then reads meta.
+pub(super) async fn check_expected(inner: &Inner) -> Result<(), String> {
+    let meta = inner.meta();
+    if inner.migration == Migration::Due || meta.migration().is_none() {
+        return Ok(());
+    }
+
+    // A missing marker is what this needs.
+    let _ = tokio::fs::remove_file(marker(&inner.settings.dir)).await;
+    Err(too_old(meta.topology().feature_level()))
+}
+
 /// Refuses to register in a cluster that is too old. A new node has no meta that would show this.
 pub(super) async fn check_cluster(inner: &Inner, waits: OnWait<'_>) -> Result<(), ClusterError> {
     if inner.migration == Migration::Done {

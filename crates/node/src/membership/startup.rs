@@ -262,6 +262,8 @@ async fn registered(inner: &Arc<Inner>, founding: Option<Founding>, waits: OnWai
         registered = registering => registered?,
         Ok(reason) = failure.wait_for(Option::is_some) => return Err(ClusterError::Failed(reason.clone().unwrap_or_default())),
     };
+    migration::check_expected(inner).await.map_err(ClusterError::Failed)?;
+
     info!(name: "node_registered", "registered as incarnation {incarnation}");
     inner.me.send_replace(incarnation);
     inner.spawn(registration::stay_registered(inner.clone()));

@@ -61,8 +61,8 @@ pub(super) enum Refusal {
     )]
     Duplicate(NodeId),
     #[error(
-        "node {0} has missed a raise of the cluster's feature level, and runs a version that cannot read the log: start it with \
-         the version of the other nodes"
+        "node {0} has missed a raise of the cluster's feature level, and does not run the version of the other nodes: start \
+         it with that version"
     )]
     Outdated(NodeId),
     #[error("node {us} runs a newer version than node {node}, and cannot serve at this cluster's feature level; it exits")]

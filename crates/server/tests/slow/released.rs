@@ -154,6 +154,9 @@ fn check_migrated(node: &Path) {
 
     let settings = CONCLAVE.run(node, &["settings", "list"]).success();
     assert!(settings.lines().any(|line| line.starts_with("site_only_rooms") && line.contains("false")), "{settings}");
+
+    // The previous release must be able to run the cluster.
+    assert!(settings.lines().any(|line| line.starts_with("files_days") && !line.contains("archive")), "{settings}");
 }
 
 fn check_media(c2s: SocketAddr) {

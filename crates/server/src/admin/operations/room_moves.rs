@@ -51,7 +51,7 @@ pub struct ImportTerms {
     /// Always true. Without it, the commands of 0.22.0 leave personal archives and offline messages out.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub takes_direct_messages: bool,
-    /// What can verify logins at this node. Null: the node is too old to tell.
+    /// What can verify logins at this node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sources: Option<Vec<LoginSource>>,
 }

@@ -19,7 +19,7 @@ pub(super) struct RunningNode {
     /// example while it waits for a quorum.
     pub cluster: ServiceSettings,
     /// `None` if the node does not report it.
-    feature_level: Option<u32>,
+    status: Option<ClusterStatus>,
     /// The TCP ports that the node listens on. `None` if /proc does not show them.
     ports: Option<BTreeSet<u16>>,
 }
@@ -35,15 +35,19 @@ impl RunningNode {
         let status = client.as_mut().and_then(|client| client.obtain(&GetClusterStatus {}).ok());
         Some(RunningNode {
             cluster: client.as_mut().and_then(|client| settings_of_the_cluster(client, status.as_ref())).unwrap_or_default(),
-            feature_level: status.map(|status| status.feature_level),
+            status,
             ports: process.as_deref().and_then(ports_of),
         })
     }
 
     /// The running node may be of an older version, whose peers this version refuses.
     pub fn check_level(&self, findings: &mut Findings) {
-        if let Some(level) = self.feature_level.filter(|level| *level < FEATURE_LEVEL_MIN) {
-            findings.fail("cluster", too_old(level));
+        let Some(status) = self.status.as_ref().filter(|status| status.feature_level < FEATURE_LEVEL_MIN) else { return };
+
+        if status.nodes.len() > 1 {
+            findings.fail("cluster", too_old(status.feature_level));
+        } else {
+            findings.warn("cluster", "this version migrates the data for good at its first start; make a backup before that");
         }
     }
 
