@@ -8,12 +8,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use conclave_cluster::meta::{FEATURE_LEVEL_MIN, Meta, MetaRefusal, MetaRequest};
-use conclave_raft::{OlderPeers, Versions};
+use conclave_raft::{OlderPeers, Stopped, Versions};
 use tracing::warn;
 
 use super::error::ClusterError;
-use super::{Inner, OnWait, raft_dir, raft_id, registration};
-use crate::storage::backup::meta_in;
+use super::{Inner, META, OnWait, raft_dir, raft_id, registration, replay};
 
 /// What a node knows of its cluster's feature level before Raft starts.
 pub(super) enum StoredLevel {
@@ -33,8 +32,11 @@ impl StoredLevel {
             return StoredLevel::Marked;
         }
 
-        let meta = meta_in(dir).ok().filter(|meta| meta.topology().has_begun());
-        meta.map_or(StoredLevel::Unknown, |meta| StoredLevel::Read(Box::new(meta)))
+        let stopped = Stopped::open(&raft_dir(dir)).ok();
+        match stopped.and_then(|stopped| replay::meta(&stopped, META).ok()) {
+            Some(replayed) if replayed.state.topology().has_begun() => StoredLevel::Read(Box::new(replayed.state)),
+            _ => StoredLevel::Unknown,
+        }
     }
 
     pub fn migration(&self) -> Migration {

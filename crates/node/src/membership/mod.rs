@@ -35,6 +35,7 @@ pub mod moves;
 mod peers;
 mod propagation;
 mod registration;
+pub(crate) mod replay;
 mod replicas;
 mod requests;
 pub(crate) mod scoreboard;

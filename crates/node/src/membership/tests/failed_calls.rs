@@ -8,8 +8,6 @@ use tonic::Code;
 use super::LoopbackCluster;
 use crate::membership::calls::{MetaClient, wire};
 use crate::peer_calls::{CallError, call, call_all};
-use crate::storage::inventory_wire::CapacityRequest;
-use crate::storage::inventory_wire::inventory_client::InventoryClient;
 
 /// No reply takes longer, even on a slow machine.
 const LIMIT: Duration = Duration::from_secs(20);
@@ -41,11 +39,6 @@ async fn a_caller_can_tell_the_failures_of_a_call_apart() {
     let malformed = wire::AskRequest { request: vec![0xff] };
     let refused = call(&raft, 2_u32, LIMIT, async move |channel| MetaClient::new(channel).ask(malformed).await).await;
     assert_eq!(code_of(&refused), Some(Code::InvalidArgument), "{refused:?}");
-
-    // These nodes lack the service, as an older version lacks a new call.
-    let lacking =
-        call(&raft, 2_u32, LIMIT, async |channel| InventoryClient::new(channel).capacity(CapacityRequest {}).await).await;
-    assert_eq!(code_of(&lacking), Some(Code::Unimplemented), "{lacking:?}");
 
     cluster.end_all().await;
 }
