@@ -148,7 +148,7 @@ def assertions() -> list[Step]:
 def wasm() -> list[Step]:
     """The pure crates need no operating system. `--release` compiles them as packages do, without the planted bugs."""
     target = "wasm32-unknown-unknown"
-    crates = "-p conclave-xmpp -p conclave-muc -p conclave-accounts -p conclave-cluster"
+    crates = "-p conclave-xmpp -p conclave-muc -p conclave-accounts -p conclave-meta -p conclave-cluster"
     check = f"check --release --locked --target {target} --target-dir target/wasm/build {crates}"
 
     library = subprocess.check_output(["rustc", "--print", "target-libdir", "--target", target], text=True)

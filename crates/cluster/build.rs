@@ -7,8 +7,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed={}", proto.display());
     let mut files: Vec<_> = std::fs::read_dir(&proto)?.map(|entry| entry.map(|entry| entry.path())).collect::<Result<_, _>>()?;
     // This crate does not use these files.
-    let of_others =
-        |path: &std::path::Path| ["raft.proto", "peers.proto", "keeper.proto"].iter().any(|name| path.ends_with(name));
+    let unused = ["accounts.proto", "keeper.proto", "meta.proto", "peers.proto", "raft.proto"];
+    let of_others = |path: &std::path::Path| unused.iter().any(|name| path.ends_with(name));
     files.retain(|path| path.extension().is_some_and(|extension| extension == "proto") && !of_others(path));
     files.sort();
     let descriptors = protox::compile(&files, [&proto])?;
@@ -16,7 +16,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     config
         .bytes([".conclave.account_steps.v1", ".conclave.delivery.v1", ".conclave.journal.v1"])
         .btree_map([".conclave.journal.v1"]);
-    config.boxed(".conclave.journal.v1.Page.cover").boxed(".conclave.accounts.v1.Change.change.put");
+    config.boxed(".conclave.journal.v1.Page.cover");
     config.compile_fds(descriptors)?;
     Ok(())
 }

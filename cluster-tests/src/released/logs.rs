@@ -32,7 +32,7 @@ fn main() -> std::io::Result<()> {
     for log in ["scenarios", "killed", "phones", "imports"] {
         std::fs::write(format!("{log}.digest"), digest(&std::fs::read(format!("{log}.entries"))?))?;
     }
-    std::fs::write("level", conclave_cluster::meta::FEATURE_LEVEL.to_string())
+    std::fs::write("level", conclave_meta::FEATURE_LEVEL.to_string())
 }
 "#
 );

@@ -11,7 +11,8 @@ use conclave_cluster::edge::Bounce;
 use conclave_cluster::edge::driver::{EdgeDriver, EdgeDriverOutput, NewHome};
 use conclave_cluster::journal::marks::Progress;
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
-use conclave_cluster::{Incarnation, Sessions, beat};
+use conclave_cluster::{Sessions, beat};
+use conclave_meta::Incarnation;
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{Encoded, FullJid, Jid, Session, Timestamp};
 

@@ -2,9 +2,9 @@
 
 use std::collections::VecDeque;
 
-use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::shard::entry::ShardChange;
 use conclave_cluster::wire::log;
+use conclave_meta::FEATURE_LEVEL;
 use conclave_xmpp::BareJid;
 
 /// Sorts before each room and account of a trial, so a batch that ends here packs nothing.

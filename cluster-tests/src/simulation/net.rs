@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use conclave_cluster::Incarnation;
 use conclave_cluster::edge::driver::NewHome;
 use conclave_cluster::home::Counting;
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
+use conclave_meta::Incarnation;
 
 use super::job_faults::JobFaults;
 use crate::dice::Dice;

@@ -5,14 +5,14 @@ mod jobs;
 
 use std::sync::Arc;
 
+use conclave_cluster::Replica;
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_cluster::erasure::{Limit, UndoWindow};
+use conclave_cluster::erasure::UndoWindow;
 use conclave_cluster::home::{AccountRead, Directory, HomeSettings, Job, Notice};
-use conclave_cluster::meta::OpenDeletions;
 use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, ReplicaDriverOutput};
 use conclave_cluster::unsaved::UnsavedWrites;
 use conclave_cluster::wire::delivery::ToHome;
-use conclave_cluster::{Incarnation, Lives, Replica};
+use conclave_meta::{Incarnation, Limit, Lives, OpenDeletions};
 use conclave_muc::Service;
 use conclave_muc::{ClockGaps, ClockTime};
 use conclave_xmpp::Timestamp;

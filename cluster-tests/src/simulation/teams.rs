@@ -8,7 +8,7 @@ mod users;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::home::Notice;
-use conclave_cluster::meta::{Deletion, MetaRequest};
+use conclave_meta::{Deletion, MetaRequest};
 use conclave_xmpp::BareJid;
 
 use self::admin::Admin;

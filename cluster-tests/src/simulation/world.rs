@@ -10,9 +10,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use conclave_cluster::home::{Directory, HomeSettings};
-use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::replica::driver;
 use conclave_cluster::unsaved::UNSAVED_BYTES_MAX;
+use conclave_meta::FEATURE_LEVEL;
 use conclave_muc::Service;
 use conclave_xmpp::Element;
 

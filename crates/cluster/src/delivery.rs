@@ -15,13 +15,13 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use conclave_accounts::Delivery;
+use conclave_meta::Incarnation;
 use conclave_muc::{Audience, Effect, SeatChange, View, What};
 use conclave_xmpp::{BareJid, Encoded, Jid, Nick, Session, StanzaName, Timestamp};
 
 use crate::delivery::answer::Answer;
 use crate::delivery::frame::{Direct, Frame, Routed};
 use crate::delivery::view_set::ViewSet;
-use crate::incarnation::Incarnation;
 use crate::wire::delivery::encode_frame;
 
 /// A frame with encoded stanzas. The edge applies it to its seats, and sends the stanzas to its sessions.

@@ -10,11 +10,11 @@ mod tests;
 
 use std::collections::BTreeMap;
 
+use conclave_meta::Limit;
 use conclave_muc::{ClockGaps, ClockTime};
 use conclave_xmpp::Timestamp;
 use conclave_xmpp::timestamp::{DAY_MS, HOUR_MS};
 
-use crate::meta::ServiceSettings;
 use crate::planted::{self, Bug};
 use series::Series;
 
@@ -31,9 +31,6 @@ const TRASH_SHARES: u64 = 2;
 /// The least number of rooms that a shard's trash holds, however small `rooms_max` is.
 const TRASH_ROOMS_MIN: u64 = 64;
 
-/// The value of `files_days` that stands for the value of `archive_days`.
-pub const AS_ARCHIVE: &str = "archive";
-
 /// Something on which erasure depends.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Rule {
@@ -47,18 +44,6 @@ pub enum Rule {
     TrashClock(u16),
     /// The wall clock, as it ages the accounts and groups in the trash.
     TrashCalendar,
-}
-
-/// The settings that erase something when they are lowered.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[allow(missing_docs, reason = "each is named like its setting")]
-pub enum Limit {
-    UndoHours,
-    ArchiveDays,
-    ArchiveBytesMax,
-    FilesDays,
-    RoomsMax,
-    AccountMemoryBytesMax,
 }
 
 /// Why hidden data has not been erased yet.
@@ -125,55 +110,6 @@ pub(crate) struct TrashBounds {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Erasable(Timestamp);
 
-impl Limit {
-    /// All of them.
-    pub const ALL: [Limit; 6] = [
-        Limit::UndoHours,
-        Limit::ArchiveDays,
-        Limit::ArchiveBytesMax,
-        Limit::FilesDays,
-        Limit::RoomsMax,
-        Limit::AccountMemoryBytesMax,
-    ];
-
-    /// The name of the setting.
-    pub fn key(self) -> &'static str {
-        match self {
-            Limit::UndoHours => "undo_hours",
-            Limit::ArchiveDays => "archive_days",
-            Limit::ArchiveBytesMax => "archive_bytes_max",
-            Limit::FilesDays => "files_days",
-            Limit::RoomsMax => "rooms_max",
-            Limit::AccountMemoryBytesMax => "account_memory_bytes_max",
-        }
-    }
-
-    /// The limit with this key.
-    pub fn named(key: &str) -> Option<Limit> {
-        Limit::ALL.into_iter().find(|limit| limit.key() == key)
-    }
-
-    /// The value of this limit among `settings`; `None` if they lack it.
-    pub fn value_in(self, settings: &ServiceSettings) -> Option<u64> {
-        let source = if self.follows_archive_in(settings) { Limit::ArchiveDays } else { self };
-        settings.get(source.key())?.parse().ok()
-    }
-
-    /// Whether this limit has the value of `archive_days` among `settings`, whatever that is.
-    pub fn follows_archive_in(self, settings: &ServiceSettings) -> bool {
-        settings.get(self.key()).is_some_and(|value| value == AS_ARCHIVE)
-    }
-
-    /// Whether the setting `value` keeps less than `former`.
-    pub fn is_lowered(self, former: u64, value: u64) -> bool {
-        self.sample_of(value) < self.sample_of(former)
-    }
-
-    fn sample_of(self, value: u64) -> i64 {
-        if value == 0 && self != Limit::UndoHours { NO_LIMIT } else { signed(value).min(NO_LIMIT) }
-    }
-}
-
 impl Rule {
     /// A new node must not exceed its bounds, so it takes those as they are. It lets nothing expire for one period.
     fn begins_unknown(self) -> bool {
@@ -201,7 +137,7 @@ impl UndoWindow {
 
         let mut has_changed = false;
         for limit in Limit::ALL {
-            has_changed |= self.note(Rule::Limit(limit), limit.sample_of(value_of(limit)));
+            has_changed |= self.note(Rule::Limit(limit), sample_of(limit, value_of(limit)));
         }
         has_changed |= self.note(Rule::TrashCalendar, signed(self.running_ms) - signed(now.0));
         self.expire();
@@ -409,6 +345,15 @@ impl Erasable {
     pub fn before(self) -> Timestamp {
         self.0
     }
+}
+
+/// Whether `limit` keeps less with the setting `value` than with `former`.
+pub fn is_lowered(limit: Limit, former: u64, value: u64) -> bool {
+    sample_of(limit, value) < sample_of(limit, former)
+}
+
+fn sample_of(limit: Limit, value: u64) -> i64 {
+    if value == 0 && limit != Limit::UndoHours { NO_LIMIT } else { signed(value).min(NO_LIMIT) }
 }
 
 fn signed(value: u64) -> i64 {

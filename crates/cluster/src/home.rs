@@ -39,14 +39,13 @@ use std::sync::Arc;
 use conclave_accounts::features::pending::Taken;
 use conclave_accounts::features::push::PushRequest;
 use conclave_accounts::features::reports::Report;
+use conclave_meta::{Incarnation, TeamRequest};
 use conclave_muc::{ClockGaps, ClockTime, Letter};
 use conclave_xmpp::{BareJid, Feature, Timestamp};
 
 use crate::delivery::frame::Frame;
 use crate::edge::Bounce;
 use crate::erasure::Cutoffs;
-use crate::incarnation::Incarnation;
-use crate::meta::TeamRequest;
 use crate::shard::entry::{ShardChange, ShardEntry};
 use crate::shard::{AppliedEntry, Shard};
 use accounts::Accounts;

@@ -26,10 +26,8 @@ pub mod erasure;
 pub mod feed;
 pub mod gateway;
 pub mod home;
-pub mod incarnation;
 pub mod journal;
 pub mod ledger;
-pub mod meta;
 #[cfg(not(debug_assertions))]
 mod planted;
 #[cfg(debug_assertions)]
@@ -38,18 +36,13 @@ pub mod replica;
 pub mod room_quota;
 pub mod room_search;
 pub mod routing;
-pub mod scores;
 pub mod shard;
-pub mod survival;
 pub mod unsaved;
-pub mod wholeness;
 pub mod wire;
 
 pub use delivery::EncodedFrame;
 pub use delivery::frame::Frame;
 pub use edge::{Edge, Sessions};
-pub use incarnation::Incarnation;
-pub use meta::lives::Lives;
 pub use replica::Replica;
 pub use shard::Shard;
 pub use shard::map::ShardMap;

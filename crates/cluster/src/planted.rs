@@ -22,16 +22,8 @@ pub use switch::names;
 
 switch::bugs! {
     enum Bug {
-        /// Planted bug: a login creates a deleted account again.
-        DeletedAccountReturns = "deleted-account-returns",
-        /// Planted bug: a person who is renamed at the source gets a second account.
-        SecondAccountOfSubject = "second-account-of-subject",
         /// Planted bug: the archive of a temporary room ends with its last occupant.
         TemporaryRoomErased = "temporary-room-erased",
-        /// Planted bug: the erasure of an account that was undone hits its next deletion.
-        LateErasureHits = "late-erasure-hits",
-        /// Planted bug: a group in the trash keeps an erased member, so its undo admits the next holder of that name.
-        TrashedGroupKeepsMember = "trashed-group-keeps-member",
         /// Planted bug: the home treats its proposals as committed before Raft has committed them.
         AcknowledgeBeforeCommit = "acknowledge-before-commit",
         /// Planted bug: the home sends a page of an archive although the room was destroyed during the read.
@@ -48,8 +40,6 @@ switch::bugs! {
         UndeliveredExpires = "undelivered-expires",
         /// Planted bug: the end of a tombstone erases the archive that it kept.
         KeptArchiveErased = "kept-archive-erased",
-        /// Planted bug: a cluster from before the trash has none after its upgrade.
-        UpgradeWithoutTrash = "upgrade-without-trash",
         /// Planted bug: the archive of a room in the trash is wiped.
         TrashedArchiveWiped = "trashed-archive-wiped",
         /// Planted bug: a room in the trash keeps the rights of a deleted account.
@@ -87,12 +77,8 @@ switch::bugs! {
         DetachEndless = "detach-endless",
         /// Planted bug: the home expires a detached session although the session has come back.
         ExpireStale = "expire-stale",
-        /// Planted bug: the home mistakes a node's new incarnation for the old one.
-        IncarnationIgnored = "incarnation-ignored",
         /// Planted bug: the home does not detach the sessions of dead nodes.
         GhostSweepOff = "ghost-sweep-off",
-        /// Planted bug: the entry that creates an invited account does not remove the invitation.
-        InvitationStays = "invitation-stays",
         /// Planted bug: a shard's snapshot omits the occupants of its rooms.
         SnapshotWithoutOccupancy = "snapshot-without-occupancy",
         /// Planted bug: a shard's snapshot omits the numbers of logged requests, so the home cannot detect their retries.

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use conclave_accounts::features::pending::Taken;
 use conclave_accounts::features::push::PushOutcome;
+use conclave_meta::{Incarnation, Lives, OpenDeletions, RecordChange, Undecodable};
 use conclave_muc::archive::Archived;
 use conclave_muc::{BackendSettings, ClockGaps, ClockTime, Context};
 use conclave_xmpp::Timestamp;
@@ -18,17 +19,13 @@ use crate::clocks;
 use crate::delivery::request::Request;
 use crate::erasure::Cutoffs;
 use crate::home::{ActivationStart, Directory, Home, HomeOutput, HomeSettings, JobResult, RefusalCounts};
-use crate::incarnation::Incarnation;
 use crate::ledger::Ledger;
-use crate::meta::OpenDeletions;
-use crate::meta::lives::Lives;
 use crate::planted::{self, Bug};
 use crate::room_quota::{RoomQuota, ShardQuota};
 use crate::shard::Shard;
 use crate::shard::idle_data::{IdlePass, SharedGenerations};
-use crate::shard::stored::RecordChange;
 use crate::unsaved::UnsavedWrites;
-use crate::wire::{Undecodable, log};
+use crate::wire::log;
 use clock::Clock;
 
 pub use subscription::Subscription;

@@ -12,6 +12,7 @@ mod legacy;
 pub mod map;
 pub mod packing;
 pub mod repeats;
+pub mod restore;
 pub(crate) mod resumption;
 pub mod ring;
 mod seen;
@@ -31,13 +32,13 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use conclave_accounts::sessions::{BoundSessions, SessionChange};
+use conclave_meta::Incarnation;
 use conclave_muc::archive::Archived;
 use conclave_muc::events::{Event, Transition};
 use conclave_muc::{Change, Directory, Effect, Entry, Origin, Room, SeatChange, Seats};
 use conclave_xmpp::{Attachment, BareJid, FullJid, Timestamp};
 
 use crate::delivery::frame::{Direct, Frame};
-use crate::incarnation::Incarnation;
 use crate::ledger::Part;
 use crate::planted::{self, Bug};
 use crate::room_quota::ShardQuota;

@@ -1,6 +1,6 @@
 //! Combinations of settings that are valid, but probably a mistake.
 
-use conclave_cluster::meta::{FEATURE_LEVEL, ServiceSettings};
+use conclave_meta::{FEATURE_LEVEL, ServiceSettings};
 
 use super::{Limits, RoomCreation, ServiceTerms, Settings, check_in_cluster};
 

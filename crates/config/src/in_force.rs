@@ -1,7 +1,7 @@
 //! Each setting with its value and its source, as `conclave serve --check` prints them. No setting holds a secret: keys and
 //! the cluster secret are in files of their own.
 
-use conclave_cluster::meta::ServiceSettings;
+use conclave_meta::ServiceSettings;
 
 use super::Settings;
 use super::key::Key;

@@ -1,8 +1,7 @@
 //! The service settings, which the cluster stores once for all its nodes. A node's own values for them apply only when the
 //! cluster is created.
 
-use conclave_cluster::erasure::AS_ARCHIVE;
-use conclave_cluster::meta::ServiceSettings;
+use conclave_meta::{AS_ARCHIVE, ServiceSettings};
 use conclave_muc::events::EventKind;
 use conclave_muc::{BackendSettings, RoomDefaults, Service};
 use conclave_xmpp::Feature;
@@ -177,7 +176,7 @@ fn value(key: &Key, text: &str) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use conclave_cluster::meta::FEATURE_LEVEL;
+    use conclave_meta::FEATURE_LEVEL;
 
     use super::*;
 

@@ -2,7 +2,7 @@
 
 use std::net::{Ipv6Addr, SocketAddr};
 
-use conclave_cluster::meta::ACME_NAMES_MAX;
+use conclave_meta::ACME_NAMES_MAX;
 use conclave_muc::{RoomDefaults, Service};
 use conclave_xmpp::BareJid;
 use conclave_xmpp::sasl::Mechanism;

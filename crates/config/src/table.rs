@@ -16,8 +16,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::LazyLock;
 
-use conclave_cluster::erasure::AS_ARCHIVE;
-use conclave_cluster::meta::BanListSource;
+use conclave_meta::{AS_ARCHIVE, BanListSource};
 use conclave_muc::events::EventKinds;
 use conclave_muc::{RoomDefaults, RoomPrefixes};
 use conclave_xmpp::external_services::IceServer;

@@ -4,7 +4,7 @@ use std::hint::black_box;
 
 use clap::ValueEnum;
 use conclave_accounts::{Account, AccountChange, Source};
-use conclave_cluster::meta::{Meta, MetaChange, StoredMeta};
+use conclave_meta::{Meta, MetaChange, StoredMeta};
 use conclave_xmpp::sasl::ITERATIONS_MIN;
 use conclave_xmpp::{BareJid, Credentials};
 use tokio::io::AsyncWriteExt;

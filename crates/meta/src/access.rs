@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use super::part::{Part, Records, Table};
 use super::{MetaChange, NewCluster};
-use crate::wire::meta::records::{API_TOKENS, CONSOLE_LOGINS, INVITATIONS};
+use crate::wire::records::{API_TOKENS, CONSOLE_LOGINS, INVITATIONS};
 
 pub use account_invitations::{
     AccountInvitation, InvitationDigest, InvitationId, InvitationKind, InvitationUse, PendingInvitation,

@@ -16,7 +16,7 @@ use rpds::RedBlackTreeMapSync;
 
 use super::part::{MetaHead, Part, Records, Table};
 use super::{Meta, MetaChange, NewCluster};
-use crate::wire::meta::records::{ACCOUNT_NOTES, ACCOUNTS, DELETIONS, SECRET, USED_NAMES};
+use crate::wire::records::{ACCOUNT_NOTES, ACCOUNTS, DELETIONS, SECRET, USED_NAMES};
 use used_names::UsedNames;
 
 pub use deleted_accounts::{Deletion, OpenDeletions};

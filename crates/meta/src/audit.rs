@@ -8,7 +8,7 @@ use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use super::decide::Decided;
 use super::part::{Part, Records, Table};
 use super::{Actor, InvitationId, MetaChange, MetaDone, NewCluster};
-use crate::wire::meta::records::AUDIT_ROWS;
+use crate::wire::records::AUDIT_ROWS;
 
 /// The number of rows kept for each kind of actor. Every node has them in memory. A setting would let an admin erase them.
 pub(super) const ROWS_MAX: usize = 5_000;

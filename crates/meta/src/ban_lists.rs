@@ -11,7 +11,7 @@ use rpds::RedBlackTreeSetSync;
 use super::decide::Decided;
 use super::part::{Part, Records, Table};
 use super::{Meta, MetaChange, MetaDone, MetaRefusal, NewCluster};
-use crate::wire::meta::records::BAN_LISTS;
+use crate::wire::records::BAN_LISTS;
 
 const SETTING: &str = "ban_lists";
 
@@ -43,7 +43,8 @@ impl BanListSource {
         Ok(sources)
     }
 
-    pub(crate) fn parse(name: &str) -> Result<BanListSource, String> {
+    /// Parses one item of the setting `ban_lists`.
+    pub fn parse(name: &str) -> Result<BanListSource, String> {
         let (service, node) = name.split_once('/').ok_or_else(|| format!("{name:?} has no node; write DOMAIN/NODE"))?;
         let service = BareJid::parse(service).ok().filter(|jid| jid.local().is_none() && !service.contains(':'));
         let service = service.ok_or_else(|| format!("{name:?} does not begin with a domain; write DOMAIN/NODE"))?;
@@ -75,7 +76,8 @@ impl BanListCopy {
     /// A stranger fills the list, and every node keeps it in memory: about 2 MB at this size.
     pub const HASHES_MAX: usize = 20_000;
 
-    pub(crate) fn apply(&mut self, edit: &BanListEdit) {
+    /// Applies an edit without validating it.
+    pub fn apply(&mut self, edit: &BanListEdit) {
         self.revision = edit.revision;
         for hash in &edit.removed {
             self.hashes.remove_mut(hash);

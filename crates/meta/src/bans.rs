@@ -9,7 +9,7 @@ use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use super::decide::Decided;
 use super::part::{Part, Records, Table};
 use super::{Meta, MetaChange, MetaDone, MetaRefusal, NewCluster, UnixSeconds};
-use crate::wire::meta::records::BANS;
+use crate::wire::records::BANS;
 
 /// The maximum number of bans. Every node keeps all of them in memory.
 const BANS_MAX: u32 = 10_000;
@@ -110,8 +110,8 @@ impl Part for Bans {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::meta::tests::{ask, cluster_of};
-    use crate::meta::{MetaRequest, StoredMeta};
+    use crate::tests::{ask, cluster_of};
+    use crate::{MetaRequest, StoredMeta};
 
     fn ban(time: u64) -> Option<Ban> {
         Some(Ban { reason: Some("spam".to_owned()), actor: "bot".to_owned(), time: UnixSeconds(time) })

@@ -6,7 +6,7 @@ use rpds::RedBlackTreeMapSync;
 use super::decide::Decided;
 use super::part::{Part, Records, Table};
 use super::{MetaChange, MetaDone, NewCluster};
-use crate::wire::meta::records::CLOSED_REPORTS;
+use crate::wire::records::CLOSED_REPORTS;
 
 /// Every node keeps all addresses in memory. Above this number the oldest is forgotten, and its reports open again unless they have
 /// expired.
@@ -76,8 +76,8 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::meta::tests::{ask, cluster_of};
-    use crate::meta::{Meta, MetaRequest};
+    use crate::tests::{ask, cluster_of};
+    use crate::{Meta, MetaRequest};
 
     fn close(meta: &mut Meta, address: &str, until: Option<u64>) {
         ask(meta, MetaRequest::CloseReports(Jid::from_stored(address), until.map(Timestamp))).unwrap();

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use conclave_accounts::AccountChange;
 
 use super::{Absence, FEATURE_LEVEL, Meta, MetaChange, MetaDone, MetaRefusal, MetaRequest, NewNode, NodeEntry, NodeState};
-use crate::incarnation::Incarnation;
+use crate::Incarnation;
 
 pub(super) type Decided = Result<(Vec<MetaChange>, MetaDone), MetaRefusal>;
 

@@ -6,7 +6,12 @@
 //!
 //! Each field of [`Meta`] is a part with private fields. It owns its records, and its rule for restores. A rule that reads several
 //! parts is a method of `Meta`, in the folder of the part that it changes.
+//!
+//! Three modules judge the nodes from facts that no log has: [`scores`], [`wholeness`] and [`survival`].
+//!
+//! This crate is pure: it has no transport, no clock and no storage. It knows nothing of what is in a shard.
 
+#![warn(missing_docs)]
 // A field that is destructured, but not stored or restored, must not compile.
 #![deny(unused_variables)]
 
@@ -17,24 +22,35 @@ mod audit;
 mod ban_lists;
 mod bans;
 mod closed_reports;
-pub mod decide;
+mod decide;
 mod formation;
+mod incarnation;
+mod limit;
 mod liveness;
-pub mod lives;
+mod lives;
 pub mod membership;
 mod migration;
 mod part;
+#[cfg(not(debug_assertions))]
+mod planted;
+#[cfg(debug_assertions)]
+pub mod planted;
 mod reconciliation;
 mod reports_to;
 mod request;
 mod restore;
+pub mod scores;
 mod service_settings;
 mod stored;
+pub mod survival;
 mod teams;
 #[cfg(test)]
 mod tests;
 mod topology;
+mod undecodable;
 mod unix_seconds;
+pub mod wholeness;
+pub mod wire;
 
 use std::sync::Arc;
 
@@ -64,13 +80,16 @@ pub use bans::{Ban, Bans};
 pub use closed_reports::ClosedReports;
 pub use conclave_accounts::FullName;
 pub use formation::{FormationStep, Forming, Newcomer, SeedReply};
+pub use incarnation::Incarnation;
+pub use limit::{AS_ARCHIVE, Limit};
 pub use liveness::{DeathCause, Liveness, LivenessLimits};
+pub use lives::Lives;
 pub(crate) use part::MetaHead;
 pub use reconciliation::{NamesInShards, Reconciled};
 pub use request::{EndReason, MetaDone, MetaRefusal, MetaRequest, NewNode};
-pub use restore::{NewCluster, archived_in, as_recoverable, for_backup, is_account, is_room, last_change, node_in, with_archive};
+pub use restore::{NewCluster, for_backup, is_account};
 pub use service_settings::{SITE_ONLY_ROOMS, ServiceSettings};
-pub use stored::StoredMeta;
+pub use stored::{RecordChange, StoredMeta, StoredPair};
 pub use teams::{
     FILTER_BYTES_MAX, LostRoom, NameRecord, Renames, Team, TeamChange, TeamEdit, TeamId, TeamRefusal, TeamRequest, Teams,
     TrashedTeam,
@@ -81,6 +100,7 @@ pub use topology::{
     MovePlan, MoveReason, MoveRetries, MoveStage, NodeCapacity, NodeEntry, NodeRelays, NodeState, Obstacle, OfferedRelays,
     OpenInvitations, Placement, PlannedMove, REPLICAS, REPLICAS_MAX, SHARD_REPLICAS, StopWishes, Topology, ZONES_MIN, Zones,
 };
+pub use undecodable::Undecodable;
 pub use unix_seconds::UnixSeconds;
 
 /// The state of the meta group. Each entry clones it, so the clones of a large table must share their memory.

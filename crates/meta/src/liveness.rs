@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::incarnation::Incarnation;
+use crate::Incarnation;
 
 /// The longest normal gap between two liveness checks. A longer gap means that meta's leader itself was paused or starved. The
 /// heartbeats that it missed meanwhile prove nothing about the other nodes.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::incarnation::Incarnation;
+use crate::Incarnation;
 use crate::planted::{self, Bug};
 
 /// The newest incarnation of every node, and whether that incarnation is still live.

@@ -1,7 +1,7 @@
 //! Raises the data of older releases to the lowest feature level at which this version serves.
 
 use super::{FEATURE_LEVEL_MIN, Meta, MetaChange, ServiceSettings};
-use crate::erasure::Limit;
+use crate::Limit;
 
 /// The first level at which `archive_days` has deleted anything.
 const ARCHIVES_LEVEL: u32 = 4;

@@ -7,9 +7,9 @@ use conclave_xmpp::{BareJid, Jid};
 use sha2::{Digest, Sha256};
 
 use super::{Acme, MetaChange, NewCluster, ServiceSettings, TeamId, TopologyHead};
-use crate::shard::stored::StoredPair;
-use crate::wire::meta::records;
-pub(super) use crate::wire::meta::records::Table;
+use crate::StoredPair;
+use crate::wire::records;
+pub(super) use crate::wire::records::Table;
 
 /// The state store's limit. A JID can be three times as long.
 const KEY_BYTES_MAX: usize = 1024;

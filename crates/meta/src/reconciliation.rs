@@ -6,17 +6,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_accounts::{Account, AccountChange, Source};
-use conclave_muc::Affiliation;
 use conclave_xmpp::sasl::Decoy;
 use conclave_xmpp::{BareJid, Feature};
 
 use super::{Deletion, Meta, MetaChange};
-use crate::shard::stored_sessions::GENERATION_PREFIX;
-use crate::shard::{stored_accounts, stored_room};
-use crate::wire::{Undecodable, sessions};
 
 /// What the records of the restored shards say about names.
-#[derive(Default, Debug)]
+#[derive(Default, PartialEq, Debug)]
 pub struct NamesInShards {
     /// The last deletion of each name, with the shards that have finished it.
     deletions: BTreeMap<BareJid, Deletion>,
@@ -26,8 +22,6 @@ pub struct NamesInShards {
     owners: BTreeMap<BareJid, u16>,
     /// The addresses that are members, admins or owners of a room.
     affiliates: BTreeSet<BareJid>,
-    /// The start of the last key of an account's data. An account has many records, and one of them is enough.
-    last_owner_key: Vec<u8>,
 }
 
 /// What the operator must know after a restore.
@@ -44,32 +38,23 @@ pub struct Reconciled {
 }
 
 impl NamesInShards {
-    /// Reads one record of a shard's state store.
-    pub fn note(&mut self, shard: u16, key: &[u8], value: &[u8]) -> Result<(), Undecodable> {
+    /// Notes that the backup has `shard`.
+    pub fn note_shard(&mut self, shard: u16) {
         self.last_deletions.entry(shard).or_default();
-
-        if key.starts_with(GENERATION_PREFIX) {
-            let (account, number) = sessions::decode_generation(value)?;
-            self.note_deletion(shard, account, number);
-        }
-
-        if let Some(start) = stored_accounts::owner_part(key).filter(|start| *start != self.last_owner_key)
-            && let Some(owner) = stored_accounts::owner_in(key, value)?
-        {
-            self.last_owner_key = start.to_vec();
-            self.owners.insert(owner, shard);
-        }
-
-        for (jid, affiliate) in stored_room::affiliates_in(key, value)? {
-            // A group takes its own memberships back.
-            if affiliate.affiliation >= Affiliation::Member && !affiliate.is_of_team {
-                self.affiliates.insert(jid);
-            }
-        }
-        Ok(())
     }
 
-    fn note_deletion(&mut self, shard: u16, account: BareJid, number: u64) {
+    /// Notes that `shard` has data of `owner`.
+    pub fn note_owner(&mut self, shard: u16, owner: BareJid) {
+        self.owners.insert(owner, shard);
+    }
+
+    /// Notes that `jid` is a member, an admin or an owner of a room.
+    pub fn note_affiliate(&mut self, jid: BareJid) {
+        self.affiliates.insert(jid);
+    }
+
+    /// Notes that `shard` has finished the deletion `number` of `account`. Call `note_shard` first.
+    pub fn note_deletion(&mut self, shard: u16, account: BareJid, number: u64) {
         self.last_deletions.entry(shard).and_modify(|last| *last = number.max(*last));
 
         let last = self.deletions.entry(account).or_insert(Deletion { number, ..Deletion::default() });

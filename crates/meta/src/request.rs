@@ -10,7 +10,7 @@ use super::{
     Deletion, FirstLogin, InvitationDigest, InvitationId, InvitationUse, Leaver, Location, Lockout, Move, NodeRelays, OwnChange,
     ServiceSettings, Suspension, TeamRefusal, TeamRequest, UnixSeconds,
 };
-use crate::incarnation::Incarnation;
+use crate::Incarnation;
 
 /// The requests of nodes and administrators to meta. Each is safe to retry if its outcome is unknown. A repeated `Register` is
 /// not idempotent, but only wastes an incarnation number.

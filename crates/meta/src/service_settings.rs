@@ -7,7 +7,7 @@ use conclave_xmpp::Feature;
 use super::decide::Decided;
 use super::part::{MetaHead, Part, Records, Table};
 use super::{Meta, MetaChange, MetaDone, MetaRefusal, NewCluster};
-use crate::erasure::Limit;
+use crate::Limit;
 use crate::planted::{self, Bug};
 
 /// The settings as strings, by key. Meta does not validate the values: the caller does, and so does each node that uses them.

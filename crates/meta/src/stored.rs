@@ -6,8 +6,14 @@ use conclave_accounts::AccountChange;
 
 use super::part::{ChangedKeys, Records, Table};
 use super::{BanListEdit, Meta, MetaChange, Team, TeamChange};
-use crate::shard::stored::{RecordChange, StoredPair};
-use crate::wire::{self, Undecodable};
+use crate::Undecodable;
+use crate::wire;
+
+/// A record of the state store: its key and its value.
+pub type StoredPair = (Vec<u8>, Vec<u8>);
+
+/// A changed record: its key, and its new value or `None` if it was deleted.
+pub type RecordChange = (Vec<u8>, Option<Vec<u8>>);
 
 const HEAD: &[u8] = b"head";
 
@@ -24,7 +30,7 @@ impl Meta {
 
         for (key, value) in records {
             if key.as_ref() == HEAD {
-                let head = wire::meta::decode_head(value.as_ref())?;
+                let head = wire::decode_head(value.as_ref())?;
                 meta.parts_mut().into_iter().for_each(|part| part.load(&head));
             } else {
                 let table = tables.iter().find(|table| key.as_ref().starts_with(table.prefix));
@@ -45,7 +51,7 @@ impl Meta {
             debug_assert!(out.pairs[begin..].iter().all(is_declared), "`read` would refuse a record that is not in `tables`");
         }
 
-        out.pairs.insert(0, (HEAD.to_vec(), wire::meta::encode_head(out.head)));
+        out.pairs.insert(0, (HEAD.to_vec(), wire::encode_head(out.head)));
         out.pairs
     }
 }

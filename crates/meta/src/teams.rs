@@ -15,7 +15,7 @@ use rpds::RedBlackTreeMapSync;
 
 use super::part::{MetaHead, Part, Records, Table};
 use super::{MetaChange, NewCluster};
-use crate::wire::meta::records::{LOST_ROOMS, NAMES, TEAMS, TRASHED_TEAMS};
+use crate::wire::records::{LOST_ROOMS, NAMES, TEAMS, TRASHED_TEAMS};
 use names::Names;
 use trash::TeamTrash;
 

@@ -18,8 +18,7 @@ use conclave_xmpp::{BareJid, Credentials};
 use proptest::prelude::*;
 
 use super::*;
-use crate::incarnation::Incarnation;
-use crate::wire;
+use crate::{Incarnation, wire};
 
 pub(super) fn begin(wait_for: u32, nodes: u32) -> MetaRequest {
     MetaRequest::Begin {
@@ -64,15 +63,15 @@ fn register_at(node: u32, feature_level: u32) -> MetaRequest {
 /// Decides a request and applies the changes. Also checks that requests, outcomes, entries and records survive encoding and
 /// decoding.
 pub(super) fn ask(meta: &mut Meta, request: MetaRequest) -> Result<MetaDone, MetaRefusal> {
-    assert_eq!(wire::meta::decode_request(&wire::meta::encode_request(&request)).unwrap(), request);
+    assert_eq!(wire::decode_request(&wire::encode_request(&request)).unwrap(), request);
     let (before, mut stored) = (meta.clone(), StoredMeta::of(meta.clone()));
     let outcome = meta.decide(&request).map(|(changes, done)| {
-        let changes = wire::meta::decode_entry(&wire::meta::encode_entry(&changes)).unwrap();
+        let changes = wire::decode_entry(&wire::encode_entry(&changes)).unwrap();
         changes.iter().for_each(|change| stored.apply(change));
         *meta = stored.meta().clone();
         done
     });
-    assert_eq!(wire::meta::decode_outcome(&wire::meta::encode_outcome(&outcome)).unwrap(), outcome);
+    assert_eq!(wire::decode_outcome(&wire::encode_outcome(&outcome)).unwrap(), outcome);
     let mut records: BTreeMap<_, _> = before.records().into_iter().collect();
     for (key, value) in stored.changes() {
         match value {

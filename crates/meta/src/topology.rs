@@ -22,8 +22,8 @@ use std::fmt;
 use super::lives::Lives;
 use super::part::{MetaHead, Part, Records, Table};
 use super::{MetaChange, NewCluster, ServiceSettings, UnixSeconds};
-use crate::incarnation::Incarnation;
-use crate::wire::meta::records::{NODES, PLACEMENTS};
+use crate::Incarnation;
+use crate::wire::records::{NODES, PLACEMENTS};
 
 pub use absence::{Absence, AbsenceTimers, DueAbsences};
 pub use drain::StopWishes;

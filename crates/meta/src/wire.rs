@@ -1,5 +1,6 @@
 //! The log entries and stored records of the meta group as bytes (`proto/meta.proto`). The generated types never leave this module.
 
+mod accounts;
 mod acme;
 mod audit;
 mod ban_lists;
@@ -15,11 +16,10 @@ mod teams;
 use conclave_xmpp::BareJid;
 use prost::Message;
 
-use crate::meta::{
+use crate::{
     Absence, ApiRight, ApiToken, Authority, Deletion, Location, MetaChange, MetaHead, NodeEntry, NodeState, Placement,
-    ServiceSettings, TeamChange, TopologyHead, UnixSeconds,
+    ServiceSettings, TeamChange, TopologyHead, Undecodable, UnixSeconds,
 };
-use crate::wire::{Decoded, Undecodable, accounts};
 
 pub use requests::{decode_outcome, decode_request, encode_outcome, encode_request};
 
@@ -27,6 +27,8 @@ pub use requests::{decode_outcome, decode_request, encode_outcome, encode_reques
 mod proto {
     include!(concat!(env!("OUT_DIR"), "/conclave.meta.v1.rs"));
 }
+
+type Decoded<T> = Result<T, Undecodable>;
 
 /// Encodes `changes` as one entry of meta's log.
 pub fn encode_entry(changes: &[MetaChange]) -> Vec<u8> {

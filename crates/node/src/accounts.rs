@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use conclave_accounts::passwords::{self, WeakPassword};
 use conclave_accounts::{Account, AccountRefusal, AccountRequest, Source};
-use conclave_cluster::meta::{Actor, Meta, MetaRefusal, MetaRequest, Suspension};
+use conclave_meta::{Actor, Meta, MetaRefusal, MetaRequest, Suspension};
 use conclave_xmpp::sasl::{Decoy, SALT_BYTES};
 use conclave_xmpp::{BareJid, Credentials, CredentialsError, Feature};
 use tokio::sync::{Semaphore, watch};

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use conclave_cluster::clocks;
-use conclave_cluster::meta::UnixSeconds;
+use conclave_meta::UnixSeconds;
 use conclave_xmpp::Timestamp;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, sleep_until};
 

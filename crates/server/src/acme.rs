@@ -12,8 +12,8 @@ mod validation;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use conclave_cluster::meta::{AcmeNames, AcmeTarget, Meta};
 use conclave_config::Settings;
+use conclave_meta::{AcmeNames, AcmeTarget, Meta};
 
 use crate::upload_host::https_host;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use conclave_cluster::delivery::answer::RoomLine;
 use conclave_cluster::delivery::room_list::WhichRooms;
-use conclave_cluster::meta::SITE_ONLY_ROOMS;
+use conclave_meta::SITE_ONLY_ROOMS;
 use conclave_node::Node;
 use tokio::time::sleep;
 use tracing::warn;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use conclave_cluster::meta::REPLICAS;
+use conclave_meta::REPLICAS;
 use conclave_server::admin::identity::IdentitySummary;
 use tempfile::TempDir;
 

@@ -1,6 +1,6 @@
 //! Faults of nodes and links. A lasting one comes only if every group keeps a majority without its victim.
 
-use conclave_cluster::meta::REPLICAS;
+use conclave_meta::REPLICAS;
 use conclave_server::admin::cluster::{ClusterStatus, GroupLine, NodeStands};
 
 use super::Finding;

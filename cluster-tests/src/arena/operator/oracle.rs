@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
-use conclave_cluster::meta::REPLICAS;
+use conclave_meta::REPLICAS;
 use conclave_server::admin::cluster::ClusterStatus;
 
 use super::SHARDS;

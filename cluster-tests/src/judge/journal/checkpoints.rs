@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use conclave_cluster::meta::Meta;
+use conclave_meta::Meta;
 use conclave_node::membership::raft_dir;
 use conclave_raft::{GroupId, Pair, Stopped};
 

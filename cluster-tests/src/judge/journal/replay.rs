@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
-use conclave_cluster::wire::{Undecodable, log};
-use conclave_cluster::{Frame, Incarnation, Shard};
+use conclave_cluster::wire::log;
+use conclave_cluster::{Frame, Shard};
+use conclave_meta::{Incarnation, Undecodable};
 use conclave_muc::archive::Archived;
 use conclave_muc::change::{Invitations, Item, Moderation, Said};
 use conclave_muc::{Change, Effect, Role, RoomConfig, SeatChange, What};

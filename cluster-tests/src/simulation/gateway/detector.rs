@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use conclave_cluster::Incarnation;
-use conclave_cluster::meta::{Liveness, LivenessLimits};
+use conclave_meta::{Incarnation, Liveness, LivenessLimits};
 
 use crate::simulation::World;
 

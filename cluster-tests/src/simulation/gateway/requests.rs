@@ -7,9 +7,10 @@ use std::rc::Rc;
 use conclave_accounts::SessionRequest;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::{Request, RequestKind, Resume};
+use conclave_cluster::gateway;
 use conclave_cluster::gateway::election::holder_query;
 use conclave_cluster::journal::numbers;
-use conclave_cluster::{Incarnation, gateway};
+use conclave_meta::Incarnation;
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{Attachment, BareJid, Session};
 

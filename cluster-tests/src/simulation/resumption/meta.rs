@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use conclave_accounts::{Account, AccountChange, Accounts};
 use conclave_cluster::ShardMap;
 use conclave_cluster::home::Directory;
-use conclave_cluster::meta::{self, OpenDeletions};
+use conclave_meta::OpenDeletions;
 use conclave_muc::OwnDomains;
 use conclave_xmpp::sasl::ITERATIONS_MIN;
 use conclave_xmpp::{BareJid, Credentials};
@@ -73,7 +73,7 @@ impl Meta {
         for (account, Deletion { number, shards }) in &self.open_deletions {
             deleted.set(
                 account.clone(),
-                meta::Deletion { number: *number, shards: shards.iter().copied().collect(), keeps_files: false },
+                conclave_meta::Deletion { number: *number, shards: shards.iter().copied().collect(), keeps_files: false },
             );
         }
 

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use conclave_accounts::SessionRequest;
-use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::answer::{BoundAt, Verdict};
 use conclave_cluster::delivery::request::{Request, RequestKind, WhichSessions};
 use conclave_cluster::gateway::GENERATION;
 use conclave_cluster::journal::counts::{Begun, Numbered};
 use conclave_cluster::journal::fetch::NotResumed;
 use conclave_cluster::journal::standby::Journals;
+use conclave_meta::Incarnation;
 use conclave_xmpp::{BareJid, FullJid, Session};
 
 use super::ROOMS;

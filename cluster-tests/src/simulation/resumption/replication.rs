@@ -4,12 +4,12 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
-use conclave_cluster::Incarnation;
 use conclave_cluster::journal::Batch;
 use conclave_cluster::journal::holder::{self, HolderDriver, HolderOutput, LIGHT_EVERY, NextBatch, StandbyRisk};
 use conclave_cluster::journal::mirror::{Mark, Mode};
 use conclave_cluster::journal::standby::{BatchId, HolderId};
 use conclave_cluster::wire::journal::{decode, encode};
+use conclave_meta::Incarnation;
 
 use super::process::Process;
 use super::session::HeldSession;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_accounts::{AccountRequest, FullName};
 use conclave_cluster::home::Directory;
-use conclave_cluster::meta::{Authority, FEATURE_LEVEL, Meta, MetaChange, MetaRequest, Placement, Team, TeamEdit, TeamRequest};
+use conclave_meta::{Authority, FEATURE_LEVEL, Meta, MetaChange, MetaRequest, Placement, Team, TeamEdit, TeamRequest};
 use conclave_muc::OwnDomains;
 use conclave_xmpp::{BareJid, Timestamp};
 

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use conclave_cluster::meta::Meta;
 use conclave_cluster::shard::Shard;
 use conclave_cluster::shard::entry::ShardChange;
 use conclave_cluster::wire::log;
+use conclave_meta::Meta;
 use conclave_xmpp::BareJid;
 
 use super::marks::{self, GrantHistory, Mark, ShardContent};

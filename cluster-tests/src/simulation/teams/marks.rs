@@ -6,8 +6,8 @@ use conclave_accounts::features::pep::{Item, Payload};
 use conclave_accounts::features::roster::Contact;
 use conclave_accounts::features::teams::BookmarkOrigin;
 use conclave_accounts::{AccountData, FullName};
-use conclave_cluster::meta::Teams;
 use conclave_cluster::shard::Shard;
+use conclave_meta::Teams;
 use conclave_muc::{Affiliation, RoomState};
 use conclave_xmpp::{BareJid, Element, Nick, Timestamp, ns};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use conclave_accounts::RemoteStanza;
 use conclave_cluster::gateway::bans;
-use conclave_cluster::meta::{Ban, Meta, MetaChange, UnixSeconds};
+use conclave_meta::{Ban, Meta, MetaChange, UnixSeconds};
 use conclave_xmpp::access::{DomainLists, Grant, Sanctions};
 use conclave_xmpp::{BareJid, Jid, Stanza};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use conclave_cluster::{Incarnation, Lives};
+use conclave_meta::{Incarnation, Lives};
 
 use super::super::edge_task::EdgeTask;
 use super::super::net::AgendaEvent;

@@ -2,7 +2,7 @@
 
 use conclave_accounts::outbox::Outbox;
 use conclave_cluster::home::Notice;
-use conclave_cluster::{Incarnation, Lives};
+use conclave_meta::{Incarnation, Lives};
 use conclave_xmpp::BareJid;
 
 use super::super::edge_task::EdgeTask;

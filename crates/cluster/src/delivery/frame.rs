@@ -1,13 +1,13 @@
 //! Frames carry committed entries and answers from the home to the edges.
 
 use conclave_accounts::{BoundSession, Delivery, Profile, Replaced};
+use conclave_meta::Incarnation;
 use conclave_muc::{Audience, Effect, Origin, SeatChange, Seated, Seats, StanzaList, View, What};
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{Attachment, BareJid, Encoded, Session, Timestamp};
 
 use crate::delivery::answer::{Answer, Verdict};
 use crate::delivery::view_set::ViewSet;
-use crate::incarnation::Incarnation;
 
 /// The effects of one log entry or one reply, addressed to the sessions of some edges.
 ///

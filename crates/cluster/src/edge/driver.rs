@@ -6,10 +6,11 @@
 
 use std::collections::VecDeque;
 
+use conclave_meta::Incarnation;
+
 use crate::delivery::answer::Verdict;
 use crate::delivery::request::Request;
 use crate::edge::{self, Bounce, Edge, Hole, Sessions};
-use crate::incarnation::Incarnation;
 use crate::planted::{self, Bug};
 use crate::wire::delivery::{Subscribe, ToEdge, ToHome};
 

@@ -1,9 +1,10 @@
 //! The window as a text file: the running time, a line for each sample, and the SHA-256 of all that.
 
+use conclave_meta::Limit;
 use sha2::{Digest, Sha256};
 
 use super::series::Series;
-use super::{Limit, Rule, UndoWindow};
+use super::{Rule, UndoWindow};
 
 const CALENDAR: &str = "calendar";
 const SHARD: &str = "shard";

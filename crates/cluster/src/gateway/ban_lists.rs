@@ -8,11 +8,11 @@ mod fetch;
 mod tests;
 
 use conclave_accounts::RemoteStanza;
+use conclave_meta::{BanListCopy, BanListEdit, BanListSource};
 use conclave_muc::ban_lists::BanHash;
 use conclave_xmpp::jid::is_same_domain;
 use conclave_xmpp::{BareJid, Element, MessageKind, Stanza, StanzaName, StanzaWriter, ns};
 
-use crate::meta::{BanListCopy, BanListEdit, BanListSource};
 use content::Content;
 use fetch::{Fetch, Progress};
 

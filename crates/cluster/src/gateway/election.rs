@@ -9,11 +9,11 @@
 
 use std::collections::VecDeque;
 
+use conclave_meta::Incarnation;
 use conclave_xmpp::BareJid;
 
 use crate::delivery::answer::BoundAt;
 use crate::delivery::request::WhichSessions;
-use crate::incarnation::Incarnation;
 use crate::journal::fetch::NotResumed;
 
 /// How often a candidate asks for the holder while the cluster is calm.

@@ -1,4 +1,5 @@
-//! When a gateway on a [gray node](crate::scores) offers its session to a better node. The role does not return after the fault.
+//! When a gateway on a [gray node](conclave_meta::scores) offers its session to a better node. The role does not return
+//! after the fault.
 
 /// The wait after a node's first step-down. An offer can fail over a bad link, so the second try comes soon.
 const WAIT_MS_MIN: u64 = 15_000;

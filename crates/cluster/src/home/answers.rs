@@ -1,5 +1,6 @@
 //! Answers requests without a log entry. Each answer waits for a barrier.
 
+use conclave_meta::Incarnation;
 use conclave_muc::{Effect, Origin};
 use conclave_xmpp::{Attachment, BareJid, Encoded, Session, Stanza, StanzaError};
 
@@ -9,7 +10,6 @@ use super::proposals::too_large;
 use crate::delivery::answer::{Answer, Verdict};
 use crate::delivery::frame::Direct;
 use crate::delivery::request::Request;
-use crate::incarnation::Incarnation;
 
 /// A request, and the attachment of its session.
 #[derive(Clone, Copy)]

@@ -7,6 +7,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use conclave_meta::TeamRequest;
 use conclave_muc::{Effect, Letter, What};
 use conclave_xmpp::{Attachment, BareJid, Session};
 
@@ -19,7 +20,6 @@ use super::sessions::resumption::caught_up;
 use super::{HomeOutput, Job, Notice, Parts};
 use crate::delivery::answer::Answer;
 use crate::delivery::frame::{Direct, Frame};
-use crate::meta::TeamRequest;
 use crate::planted::{self, Bug};
 use crate::shard::Shard;
 

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use conclave_accounts::sessions::BoundSessions;
+use conclave_meta::{Incarnation, Lives};
 use conclave_muc::{ClockGaps, ClockTime, Room};
 use conclave_xmpp::{BareJid, Feature, Timestamp};
 
@@ -21,8 +22,6 @@ use super::refusal_counts::RefusalCounts;
 use super::unlogged_answers::UnloggedAnswers;
 use super::{ActivationStart, HomeOutput, HomeSettings, IN_FLIGHT_BYTES_MAX, IN_FLIGHT_MAX, Job, Notice};
 use crate::erasure::Cutoffs;
-use crate::incarnation::Incarnation;
-use crate::meta::lives::Lives;
 use crate::planted::{self, Bug};
 use crate::shard::entry::ShardChange;
 use crate::shard::{AppliedEntry, Shard};

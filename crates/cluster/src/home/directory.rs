@@ -1,12 +1,12 @@
 //! What a home knows from meta about the accounts of all shards.
 
 use conclave_accounts::{AccountDirectory, Accounts, remote};
+use conclave_meta::{Meta, OpenDeletions, Teams};
 use conclave_muc::OwnDomains;
 use conclave_xmpp::access::{DomainLists, Sanctions};
 use conclave_xmpp::{BareJid, Jid};
 
 use crate::ShardMap;
-use crate::meta::{Meta, OpenDeletions, Teams};
 
 /// The accounts of the service, as one shard sees them.
 #[derive(Clone, Debug, Default)]
@@ -76,5 +76,23 @@ impl AccountDirectory for Directory {
 
     fn secret(&self) -> [u8; 32] {
         self.accounts.secret("account ids").unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use conclave_meta::{Deletion, MetaChange};
+
+    use super::*;
+
+    #[test]
+    fn a_shard_gets_the_open_deletions_without_a_copy() {
+        let mut meta = Meta::default();
+        let deletion = Deletion { number: 1, shards: vec![0], keeps_files: false };
+        meta.apply(&MetaChange::Deletion(BareJid::from_stored("ann@h"), deletion));
+
+        let directory = Directory::of(&meta.clone(), 0, Default::default(), Default::default());
+        assert!(!directory.being_deleted.is_empty());
+        assert!(directory.being_deleted.is_clone_of(meta.deleted_accounts()));
     }
 }

@@ -1,5 +1,6 @@
 //! Recognises retries, and passes each new request to the rules for its kind.
 
+use conclave_meta::Incarnation;
 use conclave_muc::Context;
 
 use super::accounts::Accounts;
@@ -13,7 +14,6 @@ use super::rooms::parked_sessions::says_parked;
 use super::{Parts, full_disk};
 use crate::delivery::answer::Verdict;
 use crate::delivery::request::{Request, RequestKind};
-use crate::incarnation::Incarnation;
 use crate::planted::{self, Bug};
 
 impl Parts {

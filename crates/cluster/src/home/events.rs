@@ -1,13 +1,11 @@
 //! Passes each event of the replica to the part of the home that handles it.
 
 use conclave_accounts::features::push::PushOutcome;
+use conclave_meta::{Incarnation, Lives, OpenDeletions};
 use conclave_muc::{Context, Service};
 
 use super::{Home, HomeOutput};
 use crate::delivery::request::Request;
-use crate::incarnation::Incarnation;
-use crate::meta::OpenDeletions;
-use crate::meta::lives::Lives;
 use crate::shard::Shard;
 
 impl Home {

@@ -1,13 +1,13 @@
 //! Handles late retries. An edge retries a request whose answer was lost. The retry is late if a newer request of the same
 //! session is already in the log.
 
+use conclave_meta::Incarnation;
 use conclave_muc::Change;
 use conclave_xmpp::{BareJid, Stanza, StanzaError};
 
 use super::answers::Asking;
 use super::context::HomeContext;
 use crate::delivery::request::{Request, RequestKind};
-use crate::incarnation::Incarnation;
 
 impl HomeContext<'_> {
     /// Whether `request` is a retry whose unlogged answer is on its way.

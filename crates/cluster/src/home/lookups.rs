@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use conclave_meta::Incarnation;
 use conclave_muc::Context;
 use conclave_muc::archive::{LookedUp, Lookup};
 use conclave_muc::consent::{NoVerdict, Question, Verdict};
@@ -17,7 +18,6 @@ use super::context::HomeContext;
 use super::rooms::trashed_messages::trashed_target;
 use super::{Job, Parts};
 use crate::delivery::request::{Request, RequestKind};
-use crate::incarnation::Incarnation;
 use crate::room_quota::{Claim, CountQuery, ReplicaCount, RoomCount};
 use crate::shard::Shard;
 

@@ -8,13 +8,13 @@ pub(super) mod resumption;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use conclave_meta::Incarnation;
 use conclave_muc::ClockTime;
 use conclave_xmpp::{Attachment, Timestamp};
 
 use super::accounts::Accounts;
 use super::context::{Commit, HomeContext};
 use super::deadlines::NEXT_TICK;
-use crate::incarnation::Incarnation;
 use crate::shard::entry::ShardChange;
 use crate::shard::repeats::Holder;
 use detached_sessions::DetachedSession;

@@ -6,12 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use conclave_meta::Incarnation;
 use conclave_xmpp::Session;
 use conclave_xmpp::backlog::Excerpt;
 
 use super::fetch::{NotResumed, Wanted};
 use super::{SessionSnapshot, SnapshotHeader};
-use crate::Incarnation;
 use crate::delivery::answer::BoundAt;
 
 /// How long a node that was declared dead has to come back, before it loses the sessions without push. An adoption disconnects the

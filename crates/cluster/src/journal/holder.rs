@@ -11,10 +11,10 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use conclave_meta::{Incarnation, Location};
+
 use super::mirror::Mode;
 use super::{Batch, SessionUpdate};
-use crate::incarnation::Incarnation;
-use crate::meta::Location;
 
 /// The minimum interval between batches. Under load, a batch then has the stanzas of many frames.
 const BATCH_EVERY: Duration = Duration::from_millis(2);

@@ -5,11 +5,11 @@
 
 use std::time::Duration;
 
+use conclave_meta::Incarnation;
 use conclave_xmpp::backlog::Backlog;
 
 use super::mirror::Mode;
 use super::window;
-use crate::incarnation::Incarnation;
 
 /// The timeout of one call that migrates a share of the sessions. [`patience`] extends it for high latency and large shares.
 pub const MIGRATION_CALL_MAX: Duration = Duration::from_secs(2);

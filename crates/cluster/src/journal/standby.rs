@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use conclave_meta::{Incarnation, Lives};
 use conclave_xmpp::Session;
 use conclave_xmpp::backlog::Outgoing;
 
@@ -10,7 +11,6 @@ use super::adoption::{HolderEnd, Orphan, PeerProcess};
 use super::fetch::{Given, Wanted};
 use super::{Batch, Journal};
 use crate::planted::{self, Bug};
-use crate::{Incarnation, Lives};
 
 /// After a holder disconnects, the standby keeps the journal for the grace period plus this margin. The grace period begins only
 /// when meta notices the holder's failure. The margin covers that delay.

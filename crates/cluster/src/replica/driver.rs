@@ -10,16 +10,13 @@ mod subscriptions;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use conclave_meta::{Incarnation, Lives, OpenDeletions, Undecodable};
 use conclave_muc::{Context, Service};
 use conclave_xmpp::Timestamp;
 
 use super::Replica;
 use crate::delivery::request::Request;
 use crate::home::{self, HomeSettings};
-use crate::incarnation::Incarnation;
-use crate::meta::OpenDeletions;
-use crate::meta::lives::Lives;
-use crate::wire::Undecodable;
 use crate::wire::delivery::{Subscribe, ToHome};
 use subscriptions::Subscriber;
 

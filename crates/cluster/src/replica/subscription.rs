@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use conclave_meta::Incarnation;
+
 use super::Replica;
 use crate::delivery::frame::Frame;
 use crate::home::{Home, HomeOutput};
-use crate::incarnation::Incarnation;
 use crate::planted::{self, Bug};
 use crate::wire::delivery::Subscribe;
 

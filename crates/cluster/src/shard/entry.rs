@@ -1,10 +1,9 @@
 //! Entries of a shard's log: changes of its rooms, of the bound sessions of its accounts, and of the shard itself.
 
 use conclave_accounts::{AccountStep, SessionChange};
+use conclave_meta::Incarnation;
 use conclave_muc::{BackendSettings, Change, ClockTime, Origin, Room};
 use conclave_xmpp::{Attachment, BareJid, Session, Timestamp};
-
-use crate::incarnation::Incarnation;
 
 /// One entry of a shard's log. It records a decision of the home.
 #[derive(Clone, PartialEq, Debug)]

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_accounts::{BoundSessions, DataChange};
+use conclave_meta::{RecordChange, StoredPair, Undecodable};
 use conclave_muc::Room;
 use conclave_xmpp::BareJid;
 
@@ -12,16 +13,10 @@ use crate::shard::packing::{Layout, PackCursor};
 use crate::shard::ring::Ring;
 use crate::shard::values::Values;
 use crate::shard::{Shard, stored_accounts, stored_files, stored_room, stored_roster, stored_sessions, stored_trash};
-use crate::wire::{self, Undecodable};
-
-/// A record of the state store: its key and its value.
-pub type StoredPair = (Vec<u8>, Vec<u8>);
-
-/// A changed record: its key, and its new value or `None` if it was deleted.
-pub type RecordChange = (Vec<u8>, Option<Vec<u8>>);
+use crate::wire;
 
 /// The key of the shard's header record. The record holds the epoch and the newest entry's sequence number and time.
-const HEAD: &[u8] = b"head";
+pub(super) const HEAD: &[u8] = b"head";
 
 /// The key prefix for a session's logged request numbers. The session id completes the key. A home uses these numbers to detect
 /// retries.

@@ -3,12 +3,12 @@
 use conclave_accounts::files::FileStage;
 use conclave_accounts::outbox::{NODE_SHIFT, Outbox};
 use conclave_accounts::{AccountData, AccountStep, BoundSessions, DataChange, LazyRoster, SessionChange};
+use conclave_meta::{RecordChange, StoredPair};
 use conclave_xmpp::BareJid;
 use sha2::{Digest, Sha256};
 
 use super::interner::Interner;
 use super::packing::PackCursor;
-use super::stored::{RecordChange, StoredPair};
 use super::stored_roster;
 use super::stored_sessions::hashed_key;
 use crate::wire::{Decoded, account_steps, sessions};

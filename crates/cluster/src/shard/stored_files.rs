@@ -2,8 +2,8 @@
 
 use conclave_accounts::AccountStep;
 use conclave_accounts::files::{FileId, FileRecord, FileRecords};
+use conclave_meta::{RecordChange, StoredPair};
 
-use super::stored::{RecordChange, StoredPair};
 use crate::wire::account_steps;
 
 pub(super) const PREFIX: &[u8] = b"file/";

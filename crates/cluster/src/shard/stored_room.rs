@@ -5,6 +5,7 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use conclave_meta::Undecodable;
 use conclave_muc::effect::GroupchatMessage;
 use conclave_muc::versions::Versions;
 use conclave_muc::{
@@ -18,7 +19,7 @@ use crate::planted::{self, Bug};
 use crate::shard::block::Block;
 use crate::shard::interner::Interner;
 use crate::shard::packing::{Layout, StoredList};
-use crate::wire::{Undecodable, room};
+use crate::wire::room;
 
 const ROOM: &[u8] = b"room/";
 const HEAD: &str = "head";

@@ -2,15 +2,15 @@
 
 use conclave_accounts::features::roster::Contact;
 use conclave_accounts::{BoundSessions, DataChange, LazyRoster, SharedMap};
+use conclave_meta::{RecordChange, Undecodable};
 use conclave_xmpp::BareJid;
 
 use super::block::Block;
 use super::interner::Interner;
 use super::packing::{Layout, StoredList};
-use super::stored::RecordChange;
 use super::stored_accounts::{data_key, data_record};
+use crate::wire::Decoded;
 use crate::wire::account_steps::roster::{self, StoredRoster};
-use crate::wire::{Decoded, Undecodable};
 
 /// Ends the key of a packed roster. It is shorter than the hash that ends the account's other keys.
 pub(super) const PART: &[u8] = b"/roster";

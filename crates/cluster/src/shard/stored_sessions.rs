@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 
 use conclave_accounts::{BoundSession, BoundSessions, SessionChange};
+use conclave_meta::Undecodable;
 use conclave_xmpp::{BareJid, FullJid};
 use sha2::{Digest, Sha256};
 
-use crate::wire::{Undecodable, sessions};
+use crate::wire::sessions;
 
 const PREFIX: &[u8] = b"session/";
 

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use conclave_meta::{RecordChange, StoredPair, Undecodable};
+
 use super::packing::Layout;
-use super::stored::{RecordChange, StoredPair};
 use super::stored_room;
 use super::trash::{Trash, TrashedRoom};
-use crate::wire::{Decoded, Undecodable, trash as wire};
+use crate::wire::{Decoded, trash as wire};
 
 /// The id follows in 16 hexadecimal digits, and then a slash.
 pub const PREFIX: &[u8] = b"trash/";

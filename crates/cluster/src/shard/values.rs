@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_accounts::features::pep::{Item, Payload};
 use conclave_accounts::{AccountData, BoundSessions, DataChange, Serial};
+use conclave_meta::{RecordChange, StoredPair, Undecodable};
 use conclave_xmpp::{BareJid, Fragment};
 
-use super::stored::{RecordChange, StoredPair};
-use crate::wire::{Decoded, Undecodable};
+use crate::wire::Decoded;
 
 /// The key prefix of values. The state store does not load these records.
 pub const PREFIX: &[u8] = b"value/";

@@ -14,10 +14,11 @@ use std::sync::Arc;
 
 use conclave_accounts::features::messages::FiledMessage;
 use conclave_accounts::{AccountStep, Content, Delivery, Envelope, SessionState};
+use conclave_meta::Undecodable;
 use conclave_xmpp::{BareJid, Encoded, Fragment, FullJid, Jid, Session, StanzaName, Timestamp};
 use prost::Message;
 
-use crate::wire::{Decoded, Undecodable, decode_shard, file_records, sessions};
+use crate::wire::{Decoded, decode_shard, file_records, sessions};
 use proto::Nothing;
 pub(crate) use records::identity;
 use records::{decode_record, decode_serial, encode_record, encode_serial};

@@ -5,13 +5,14 @@ mod sifted;
 
 use std::ops::RangeInclusive;
 
+use conclave_meta::Undecodable;
 use conclave_muc::archive::{ArchivedMessage, Sender};
 use conclave_muc::{Affiliation, Role};
 use conclave_xmpp::archive::AccountMessage;
 use conclave_xmpp::{BareJid, Encoded, FullJid, Jid, StanzaName};
 use prost::Message;
 
-use crate::wire::{Decoded, Undecodable, room};
+use crate::wire::{Decoded, room};
 pub use counted::CountedMessage;
 pub use sifted::{content_of_account, content_of_room, party_names};
 

@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use conclave_accounts::Profile;
 use conclave_accounts::features::pending::Taken;
+use conclave_meta::{Incarnation, Undecodable};
 use conclave_xmpp::{Attachment, BareJid, Fragment, Session, Stanza, StanzaName, Timestamp};
 use prost::Message;
 use prost::encoding::{WireType, encode_key, encode_varint};
@@ -22,8 +23,7 @@ use self::blocking::PreviousBlocklist;
 use crate::delivery::frame::Direct;
 use crate::delivery::request::Request;
 use crate::delivery::{EncodedFrame, RoomEvent, SharedFrame};
-use crate::incarnation::Incarnation;
-use crate::wire::{Decoded, Undecodable, decode_shard, full_jid};
+use crate::wire::{Decoded, decode_shard, full_jid};
 use answers::{decode_answer, encode_answer};
 use parts::{decode_event, encode_event};
 use requests::{decode_request, encode_request};

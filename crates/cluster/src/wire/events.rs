@@ -2,13 +2,14 @@
 
 pub(super) mod pages;
 
+use conclave_meta::Undecodable;
 use conclave_muc::events::{Event, EventConfig, EventData, EventKinds, EventOccupant, EventRequest, SentMessage};
 use conclave_muc::{Affiliation, BackendSettings, Role, RoomPrefixes};
 use conclave_xmpp::{BareJid, Nick};
 use prost::Message;
 
+use super::Decoded;
 use super::log::{decode_config, decode_outcome, encode_config};
-use super::{Decoded, Undecodable};
 use crate::shard::events::BackendState;
 use pages::{read_cursor, wire_cursor};
 use proto::event::Data;

@@ -4,9 +4,10 @@ use conclave_accounts::AccountStep;
 use conclave_accounts::files::{
     FileAction, FileContent, FileId, FileLink, FileRecord, FileStage, LinkChange, MessageKey, TrashCause, TrashedFile,
 };
+use conclave_meta::Undecodable;
 use conclave_xmpp::{BareJid, Timestamp};
 
-use super::{Decoded, Undecodable};
+use super::Decoded;
 use crate::delivery::answer::Verdict;
 use crate::delivery::request::RequestKind;
 use crate::delivery::trash::{TrashedFileLine, WantedFiles};

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use conclave_meta::Undecodable;
 use conclave_xmpp::backlog::{Excerpt, Outgoing};
 use conclave_xmpp::{Encoded, StanzaName, Timestamp};
 use prost::Message;
 
 use crate::journal::fetch::Given;
 use crate::journal::{Batch, Handled, Journal, SessionSnapshot, SessionUpdate, SnapshotHeader};
-use crate::wire::{Decoded, Undecodable, decode_shard, full_jid, sessions};
+use crate::wire::{Decoded, decode_shard, full_jid, sessions};
 use v1 as proto;
 
 /// The code generated from `journal.proto`. It must be named `v1`, because the code generated from `delivery.proto` uses that

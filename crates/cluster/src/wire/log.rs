@@ -8,14 +8,13 @@ mod join_requests;
 mod looks;
 mod trimming;
 
+use conclave_meta::{FEATURE_LEVEL, Incarnation, Undecodable};
 use conclave_muc::{Change, ClockTime, Origin};
 use conclave_xmpp::{Attachment, BareJid, Feature, Session, Timestamp};
 use prost::Message;
 
-use crate::incarnation::Incarnation;
-use crate::meta::FEATURE_LEVEL;
 use crate::shard::entry::{ShardChange, ShardEntry, TrashChange};
-use crate::wire::{Decoded, Undecodable, account_steps, events, full_jid, sessions};
+use crate::wire::{Decoded, account_steps, events, full_jid, sessions};
 use change::{decode_change, encode_change};
 pub(super) use configuration::{decode_config, encode_config};
 pub(super) use invitations::{decode_invited, decode_token, encode_invited, encode_token};

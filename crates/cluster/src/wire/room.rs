@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use conclave_meta::Undecodable;
 use conclave_muc::change::{InviteToken, Invited, RemoteLine};
 use conclave_muc::effect::GroupchatMessage as Said;
 use conclave_muc::moving::ImportMark;
@@ -17,7 +18,7 @@ use conclave_xmpp::{Attachment, BareJid, Fragment, Nick, Session, Timestamp};
 use prost::Message;
 
 use crate::wire::log::{self, decode_config, decode_token, encode_config, encode_token};
-use crate::wire::{Decoded, Undecodable, full_jid, packed};
+use crate::wire::{Decoded, full_jid, packed};
 
 #[allow(missing_docs)]
 mod proto {

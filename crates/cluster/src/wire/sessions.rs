@@ -1,10 +1,11 @@
 //! Bound sessions and their changes as bytes (`proto/sessions.proto`). The generated types never leave this file.
 
 use conclave_accounts::{BoundSession, Replaced, Resumption, SessionChange};
+use conclave_meta::Undecodable;
 use conclave_xmpp::{Attachment, BareJid, Fragment, Session};
 use prost::Message;
 
-use crate::wire::{Decoded, Undecodable, account_steps, full_jid};
+use crate::wire::{Decoded, account_steps, full_jid};
 
 #[allow(missing_docs)]
 mod proto {

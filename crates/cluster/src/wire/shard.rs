@@ -1,6 +1,7 @@
 //! Encodes a shard's header and the numbers of its logged requests, which serve to detect retries. The types generated from
 //! `proto/shard.proto` never leave this file.
 
+use conclave_meta::Undecodable;
 use conclave_muc::ClockTime;
 use conclave_xmpp::{BareJid, FullJid, Timestamp};
 use prost::Message;
@@ -8,7 +9,7 @@ use prost::Message;
 use crate::shard::Shard;
 use crate::shard::packing::PackCursor;
 use crate::shard::repeats::{Holder, Logged};
-use crate::wire::{Undecodable, events};
+use crate::wire::events;
 
 #[allow(missing_docs)]
 mod proto {

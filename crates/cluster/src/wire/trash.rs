@@ -1,12 +1,13 @@
 //! Encodes the records of the trash, and the requests about it. The types generated from `proto/trash.proto` never leave this file.
 
+use conclave_meta::Undecodable;
 use conclave_muc::ClockTime;
 use conclave_xmpp::{BareJid, Timestamp};
 use prost::Message;
 
 use crate::delivery::trash::{TrashAnswer, TrashLine, TrashOutcome, TrashRequest};
 use crate::shard::trash::{EndCause, RoomEnd};
-use crate::wire::{Decoded, Undecodable};
+use crate::wire::Decoded;
 use proto::request::Ask;
 
 #[allow(missing_docs)]

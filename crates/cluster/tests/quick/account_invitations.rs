@@ -1,9 +1,7 @@
 //! Two clients show one invitation before either has registered.
 
 use conclave_accounts::AccountRefusal;
-use conclave_cluster::meta::{
-    AccountInvitation, Authority, InvitationUse, Meta, MetaChange, MetaRefusal, MetaRequest, UnixSeconds,
-};
+use conclave_meta::{AccountInvitation, Authority, InvitationUse, Meta, MetaChange, MetaRefusal, MetaRequest, UnixSeconds};
 use conclave_xmpp::{BareJid, Credentials};
 
 #[test]

@@ -1,8 +1,8 @@
 //! A new home serves before it has visited all its rooms, and still finds the work in each.
 
-use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::shard::entry::ShardEntry;
 use conclave_cluster::wire::log;
+use conclave_meta::FEATURE_LEVEL;
 use conclave_muc::{Service, steps};
 use conclave_xmpp::{Element, ns};
 

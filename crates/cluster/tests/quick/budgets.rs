@@ -7,8 +7,8 @@ use conclave_cluster::Replica;
 use conclave_cluster::delivery::SharedFrame;
 use conclave_cluster::home::HomeSettings;
 use conclave_cluster::ledger::Ledger;
-use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::wire::delivery::ToEdge;
+use conclave_meta::FEATURE_LEVEL;
 use conclave_muc::{Budgets, Holdings, Service};
 use conclave_xmpp::{BareJid, Element, Timestamp, ns};
 

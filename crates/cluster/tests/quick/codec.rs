@@ -1,14 +1,14 @@
 //! Every kind of entry survives its encoding, and a request that cannot be read gets an answer.
 
+use conclave_cluster::EncodedFrame;
 use conclave_cluster::delivery::SharedFrame;
 use conclave_cluster::delivery::answer::{Answer, Verdict};
 use conclave_cluster::delivery::request::{HitsRequest, Request, RequestKind, Resume, Search, WhichSessions};
 use conclave_cluster::delivery::room_list::WhichRooms;
-use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
 use conclave_cluster::wire::log::{decode, encode};
-use conclave_cluster::{EncodedFrame, Incarnation};
+use conclave_meta::{FEATURE_LEVEL, Incarnation};
 use conclave_muc::{ClockTime, Listing, ListingDetails, Origin, RoomOrder, RoomPage, RoomQuery, WordPlaces};
 use conclave_xmpp::result_set::{PageAnchor, PageRequest};
 use conclave_xmpp::{Attachment, FullJid, Jid, Session, Stanza, Timestamp};

@@ -4,7 +4,7 @@ use crate::bench::{Bench, HERE, join, open, say, session};
 use conclave_accounts::SessionRequest;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::{Request, RequestKind, UnreadRequest};
-use conclave_cluster::meta::{Deletion, OpenDeletions};
+use conclave_meta::{Deletion, OpenDeletions};
 use conclave_muc::steps;
 use conclave_xmpp::{BareJid, Jid, Session, Stanza, Timestamp};
 

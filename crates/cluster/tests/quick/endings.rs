@@ -2,7 +2,7 @@
 
 use conclave_cluster::Replica;
 use conclave_cluster::home::HomeSettings;
-use conclave_cluster::meta::FEATURE_LEVEL;
+use conclave_meta::FEATURE_LEVEL;
 use conclave_muc::ClockGaps;
 use conclave_xmpp::{Element, Timestamp, ns};
 

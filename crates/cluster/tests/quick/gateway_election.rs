@@ -1,11 +1,11 @@
 //! The timings and the rarer decisions of the gateway's election, lease and takeover. The simulation plays the races.
 
-use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::answer::BoundAt;
 use conclave_cluster::gateway::election::{ElectionDriver, ElectionOutput, Fitness};
 use conclave_cluster::gateway::lease::{Lease, LeaseTiming, Renewal, StreamsChange};
 use conclave_cluster::gateway::leftovers::{LeftoverState, Leftovers};
 use conclave_cluster::gateway::step_down::StepDowns;
+use conclave_meta::Incarnation;
 use conclave_xmpp::{FullJid, Session};
 
 const TIMING: LeaseTiming = LeaseTiming { node_silent_ms: 5000 };

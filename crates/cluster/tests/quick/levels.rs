@@ -2,12 +2,12 @@
 //! Replicas with such programs would drop other fields, and then differ from the others.
 
 use conclave_accounts::{Account, AccountRequest, Secret};
-use conclave_cluster::meta::{
-    ApiToken, Authority, FEATURE_LEVEL, FEATURE_LEVEL_MIN, Meta, MetaChange, MetaRequest, NewNode, Team, TeamRequest, UnixSeconds,
-};
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
 use conclave_cluster::wire::log::encode;
-use conclave_cluster::wire::meta::encode_entry;
+use conclave_meta::wire::encode_entry;
+use conclave_meta::{
+    ApiToken, Authority, FEATURE_LEVEL, FEATURE_LEVEL_MIN, Meta, MetaChange, MetaRequest, NewNode, Team, TeamRequest, UnixSeconds,
+};
 use conclave_muc::Origin;
 use conclave_xmpp::{Attachment, Credentials, Feature};
 

@@ -2,7 +2,6 @@
 //! the room, and no session without one does.
 
 use conclave_accounts::SessionRequest;
-use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::{Request, RequestKind, Resume};
 use conclave_cluster::delivery::{EncodedFrame, RoomEvent, Views};
@@ -10,6 +9,7 @@ use conclave_cluster::edge::Edge;
 use conclave_cluster::home::HomeOutput;
 use conclave_cluster::replica::Subscription;
 use conclave_cluster::wire::delivery::Subscribe;
+use conclave_meta::Incarnation;
 use conclave_muc::{Audience, SeatChange};
 use conclave_xmpp::{Attachment, BareJid, Nick, Session, StanzaName, StanzaWriter};
 

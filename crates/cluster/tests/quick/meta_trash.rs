@@ -1,7 +1,7 @@
 //! Accounts and groups in the trash, as meta decides them.
 
 use conclave_accounts::{Account, AccountChange, Secret, Source};
-use conclave_cluster::meta::{
+use conclave_meta::{
     AccountTrashAction, AccountTrashRequest, Authority, DeleteOptions, Meta, MetaChange, MetaRefusal, MetaRequest, NewNode, Team,
     TeamId, TeamRequest,
 };

@@ -1,9 +1,9 @@
 //! Clients choose the colour of an occupant by its id (XEP-0392, XEP-0421), so the id must outlive the home of the room.
 
 use crate::bench::{Bench, HERE, join, open};
+use conclave_cluster::Replica;
 use conclave_cluster::home::HomeSettings;
-use conclave_cluster::meta::FEATURE_LEVEL;
-use conclave_cluster::{Incarnation, Lives, Replica};
+use conclave_meta::{FEATURE_LEVEL, Incarnation, Lives};
 
 const NEXT: Incarnation = Incarnation { node: 2, number: 1 };
 

@@ -4,9 +4,8 @@ use conclave_accounts::SessionRequest;
 use conclave_cluster::delivery::frame::Direct;
 use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::home::{HomeOutput, HomeSettings};
-use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::wire::log::decode;
-use conclave_cluster::{Incarnation, Lives};
+use conclave_meta::{FEATURE_LEVEL, Incarnation, Lives};
 use conclave_xmpp::{Element, FullJid, Jid, Session, Stanza, Timestamp, ns};
 
 use crate::bench;

@@ -37,9 +37,22 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ),
     ("conclave-muc", &["compact_str", "conclave-xmpp", "hex", "rpds", "sha2", "unicode-normalization"]),
     ("conclave-accounts", &["conclave-xmpp", "hex", "memchr", "rpds", "sha2", "thiserror"]),
+    ("conclave-meta", &["conclave-accounts", "conclave-muc", "conclave-xmpp", "prost", "rpds", "sha2", "thiserror"]),
     (
         "conclave-cluster",
-        &["bytes", "conclave-accounts", "conclave-muc", "conclave-xmpp", "hex", "lz4_flex", "prost", "rpds", "sha2", "thiserror"],
+        &[
+            "bytes",
+            "conclave-accounts",
+            "conclave-meta",
+            "conclave-muc",
+            "conclave-xmpp",
+            "hex",
+            "lz4_flex",
+            "prost",
+            "rpds",
+            "sha2",
+            "thiserror",
+        ],
     ),
 ];
 
@@ -76,15 +89,16 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "cluster-tests",
         &[
-            "accounts", "archive", "client", "cluster", "config", "muc", "node", "preload", "raft", "scansion", "server",
+            "accounts", "archive", "client", "cluster", "config", "meta", "muc", "node", "preload", "raft", "scansion", "server",
             "testkit", "xmpp",
         ],
     ),
     ("conclave-xmpp", &[]),
     ("conclave-muc", &["xmpp"]),
     ("conclave-accounts", &["xmpp"]),
-    ("conclave-cluster", &["accounts", "muc", "xmpp"]),
-    ("conclave-config", &["cluster", "muc", "xmpp"]),
+    ("conclave-meta", &["accounts", "muc", "xmpp"]),
+    ("conclave-cluster", &["accounts", "meta", "muc", "xmpp"]),
+    ("conclave-config", &["meta", "muc", "xmpp"]),
     ("conclave-logins", &["config", "xmpp"]),
     ("conclave-preload", &[]),
     ("conclave-testkit", &[]),
@@ -93,14 +107,17 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("conclave-files", &[]),
     ("conclave-raft", &["segments"]),
     ("conclave-client", &["xmpp"]),
-    ("conclave-fuzz", &["accounts", "cluster", "muc", "node", "server", "streams", "xmpp"]),
-    ("conclave-load", &["accounts", "client", "cluster", "preload", "xmpp"]),
+    ("conclave-fuzz", &["accounts", "cluster", "meta", "muc", "node", "server", "streams", "xmpp"]),
+    ("conclave-load", &["accounts", "client", "cluster", "meta", "preload", "xmpp"]),
     ("conclave-scansion", &["client", "xmpp"]),
-    ("conclave-node", &["accounts", "archive", "cluster", "config", "files", "logins", "muc", "raft", "segments", "xmpp"]),
-    ("conclave-streams", &["accounts", "cluster", "config", "muc", "node", "xmpp"]),
+    (
+        "conclave-node",
+        &["accounts", "archive", "cluster", "config", "files", "logins", "meta", "muc", "raft", "segments", "xmpp"],
+    ),
+    ("conclave-streams", &["accounts", "cluster", "config", "meta", "muc", "node", "xmpp"]),
     (
         "conclave-server",
-        &["accounts", "client", "cluster", "config", "logins", "muc", "node", "raft", "scansion", "streams", "xmpp"],
+        &["accounts", "client", "cluster", "config", "logins", "meta", "muc", "node", "raft", "scansion", "streams", "xmpp"],
     ),
 ];
 

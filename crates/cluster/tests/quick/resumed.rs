@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use conclave_accounts::SessionRequest;
-use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::EncodedFrame;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::{Request, RequestKind, Resume, WhichSessions};
@@ -11,6 +10,7 @@ use conclave_cluster::edge::Edge;
 use conclave_cluster::home::{HomeOutput, Notice};
 use conclave_cluster::replica::Subscription;
 use conclave_cluster::wire::delivery::Subscribe;
+use conclave_meta::Incarnation;
 use conclave_muc::Service;
 use conclave_xmpp::{Attachment, Element, Jid, Stanza, TieBreaker, ns};
 use proptest::prelude::*;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use conclave_cluster::home::JobResult;
 use conclave_cluster::room_quota::{ReplicaCount, RoomQuota};
-use conclave_cluster::{Incarnation, Lives};
+use conclave_meta::{Incarnation, Lives};
 use conclave_muc::{Budgets, OwnDomains, Service};
 use conclave_xmpp::BareJid;
 use proptest::prelude::*;

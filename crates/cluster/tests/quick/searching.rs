@@ -1,10 +1,11 @@
 //! What administrators find among the rooms and the sessions of a shard.
 
 use conclave_accounts::SessionChange;
+use conclave_cluster::Shard;
 use conclave_cluster::delivery::request::{Search, WhichSessions};
 use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
-use conclave_cluster::{Incarnation, Shard};
+use conclave_meta::Incarnation;
 use conclave_muc::change::WholeRoom;
 use conclave_muc::{Change, RoomConfig};
 use conclave_xmpp::{Attachment, FullJid, Jid, Session, Timestamp};

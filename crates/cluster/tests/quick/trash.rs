@@ -2,8 +2,8 @@
 
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::delivery::trash::TrashRequest;
-use conclave_cluster::erasure::{Limit, UndoWindow};
-use conclave_cluster::meta::{Authority, Meta, MetaChange, MetaRequest};
+use conclave_cluster::erasure::UndoWindow;
+use conclave_meta::{Authority, Limit, Meta, MetaChange, MetaRequest};
 use conclave_muc::{ClockGaps, ClockTime, Service};
 use conclave_xmpp::{BareJid, Element, Feature, Timestamp, ns};
 

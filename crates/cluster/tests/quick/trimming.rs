@@ -3,7 +3,7 @@
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::delivery::trash::TrashRequest;
 use conclave_cluster::home::HomeSettings;
-use conclave_cluster::meta::FEATURE_LEVEL;
+use conclave_meta::FEATURE_LEVEL;
 use conclave_muc::Service;
 use conclave_muc::archive::MessageSearch;
 use conclave_muc::service_request::ServiceRequest;

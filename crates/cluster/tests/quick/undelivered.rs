@@ -1,9 +1,9 @@
 //! A stanza to one person whose node has died, or whose session was replaced, arrives, or goes back to its sender.
 
 use conclave_accounts::SessionRequest;
-use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::routing::bounce;
+use conclave_meta::Incarnation;
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Element, Jid, Session, Stanza, ns};
 

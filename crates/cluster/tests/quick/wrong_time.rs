@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use conclave_cluster::home::HomeSettings;
-use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, ReplicaDriverOutput};
 use conclave_cluster::wire::log;
+use conclave_meta::FEATURE_LEVEL;
 use conclave_muc::Service;
 use conclave_xmpp::Timestamp;
 use conclave_xmpp::stamp::TIES_MAX;

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::request::{Request, RequestKind, Resume};
 use conclave_cluster::home::HomeOutput;
 use conclave_cluster::replica::Subscription;
 use conclave_cluster::wire::delivery::Subscribe;
+use conclave_meta::Incarnation;
 use conclave_muc::Service;
 use conclave_xmpp::{BareJid, Session, Stanza};
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::request::{RequestKind, Resume};
+use conclave_meta::Incarnation;
 use conclave_muc::events::EventKinds;
 use conclave_muc::{BackendSettings, steps};
 use conclave_xmpp::{Element, ns};

@@ -148,7 +148,7 @@ fn a_mistyped_setting_for_a_backend_is_refused() {
 
 #[test]
 fn nothing_expires_by_default_and_files_stay_as_long_as_messages() {
-    use conclave_cluster::erasure::Limit;
+    use conclave_meta::Limit;
 
     let mut service = Settings::defaults().of_the_service();
     assert_eq!([Limit::ArchiveDays, Limit::FilesDays].map(|limit| limit.value_in(&service)), [Some(0), Some(0)]);

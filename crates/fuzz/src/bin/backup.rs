@@ -2,8 +2,8 @@
 
 #![no_main]
 
-use conclave_cluster::meta::Meta;
 use conclave_cluster::shard::Shard;
+use conclave_meta::Meta;
 use conclave_node::storage::backup::{BackupError, BackupReader, BackupSection, Contents};
 use sha2::{Digest, Sha256};
 

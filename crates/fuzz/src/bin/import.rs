@@ -42,7 +42,7 @@ fn read_accounts(path: &Path) {
         let user = budget::parse_user(&xml).expect("the node cannot read what the command sends");
 
         let _ = login::read(&jid, &user, None, DECOY);
-        let plan = AccountPlan::of(jid, &user, NOW, conclave_cluster::meta::FEATURE_LEVEL);
+        let plan = AccountPlan::of(jid, &user, NOW, conclave_meta::FEATURE_LEVEL);
         plan.steps();
         plan.pages();
     }
@@ -60,7 +60,7 @@ fn read_accounts(path: &Path) {
 
 fn read_room(path: &Path) -> Result<(), String> {
     let (head, mut reader) = RoomReader::open(path)?;
-    let service = conclave_muc::Service { feature_level: conclave_cluster::meta::FEATURE_LEVEL, ..Default::default() };
+    let service = conclave_muc::Service { feature_level: conclave_meta::FEATURE_LEVEL, ..Default::default() };
     let plan = ImportPlan::of(&head, LaterDecisions::NONE, &Context::outside_a_cluster(service.into(), NOW))?;
 
     while let Some(result) = reader.next_result()? {

@@ -6,9 +6,9 @@ use std::fmt;
 use conclave_accounts::{Account, AccountRefusal, AccountRequest, FullName};
 use conclave_xmpp::{BareJid, Credentials};
 
-use crate::meta::decide::Decided;
-use crate::meta::{Issuer, Meta, MetaChange, MetaDone, TeamId, UnixSeconds};
+use crate::decide::Decided;
 use crate::planted::{self, Bug};
+use crate::{Issuer, Meta, MetaChange, MetaDone, TeamId, UnixSeconds};
 
 /// The lifetime of an invitation: a week, so that a forgotten link does not stay open.
 const VALID_SECONDS: u64 = 7 * 24 * 3600;
@@ -163,13 +163,13 @@ impl Meta {
         })
     }
 
-    pub(in crate::meta) fn withdraw_invitation(&self, id: InvitationId) -> Decided {
+    pub(crate) fn withdraw_invitation(&self, id: InvitationId) -> Decided {
         let digest =
             self.access.invitations.keys().find(|digest| InvitationId::of(digest) == id).ok_or(AccountRefusal::BadInvitation)?;
         Ok((vec![MetaChange::Invitation(*digest, None)], MetaDone::Done))
     }
 
-    pub(in crate::meta) fn add_invitation(&self, digest: &InvitationDigest, new: &AccountInvitation) -> Decided {
+    pub(crate) fn add_invitation(&self, digest: &InvitationDigest, new: &AccountInvitation) -> Decided {
         // The token is random, so this is the retry of a request whose answer was lost.
         if self.access.invitations.contains_key(digest) {
             return Ok((Vec::new(), MetaDone::Done));
@@ -185,7 +185,7 @@ impl Meta {
         Ok((removed.chain([MetaChange::Invitation(*digest, Some(new.clone()))]).collect(), MetaDone::Done))
     }
 
-    pub(in crate::meta) fn use_invitation(&self, InvitationUse { digest, now, account, full_name }: &InvitationUse) -> Decided {
+    pub(crate) fn use_invitation(&self, InvitationUse { digest, now, account, full_name }: &InvitationUse) -> Decided {
         let Some((jid, credentials)) = account else {
             self.open_invitation(digest, *now)?;
             return Ok((Vec::new(), MetaDone::Done));
@@ -211,7 +211,7 @@ impl Meta {
     }
 
     /// Removes the invitations for this name. Otherwise their holder could create the account again after its deletion.
-    pub(in crate::meta) fn end_invitations_for(&self, account: &BareJid) -> impl Iterator<Item = MetaChange> {
+    pub(crate) fn end_invitations_for(&self, account: &BareJid) -> impl Iterator<Item = MetaChange> {
         let named = self.access.invitations.iter().filter(move |(_, invitation)| invitation.account.as_ref() == Some(account));
         named.map(|(digest, _)| MetaChange::Invitation(*digest, None))
     }

@@ -4,7 +4,7 @@ use std::fmt;
 
 use conclave_xmpp::BareJid;
 
-use crate::meta::Meta;
+use crate::Meta;
 
 /// The authenticated origin of a request.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sha2::{Digest, Sha256};
 
-use crate::meta::decide::Decided;
-use crate::meta::{Issuer, Meta, MetaChange, MetaDone, MetaRefusal, UnixSeconds};
+use crate::decide::Decided;
+use crate::{Issuer, Meta, MetaChange, MetaDone, MetaRefusal, UnixSeconds};
 
 /// The maximum number of tokens. Every node keeps all of them in memory, and each API call scans them.
 pub const TOKENS_MAX: usize = 1_000;
@@ -150,7 +150,7 @@ impl Meta {
         &self.access.api_tokens
     }
 
-    pub(in crate::meta) fn add_api_token(&self, name: &str, token: &ApiToken) -> Decided {
+    pub(crate) fn add_api_token(&self, name: &str, token: &ApiToken) -> Decided {
         match self.access.api_tokens.get(name) {
             // An identical token exists, so this is the retry of a request whose answer was lost.
             Some(known) if known == token => return Ok((Vec::new(), MetaDone::Done)),
@@ -163,7 +163,7 @@ impl Meta {
         Ok((vec![MetaChange::ApiToken(name.to_owned(), Some(token.clone()))], MetaDone::Done))
     }
 
-    pub(in crate::meta) fn delete_api_token(&self, name: &str) -> Decided {
+    pub(crate) fn delete_api_token(&self, name: &str) -> Decided {
         if !self.access.api_tokens.contains_key(name) {
             return Err(MetaRefusal::NoSuchApiToken(name.to_owned()));
         }
@@ -177,13 +177,13 @@ impl Meta {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::meta::MetaRequest;
+    use crate::MetaRequest;
 
     const NOW: u64 = 1_800_000_000;
 
     fn begun() -> Meta {
         let mut meta = Meta::default();
-        ask(&mut meta, &crate::meta::tests::begin(1, 1)).unwrap();
+        ask(&mut meta, &crate::tests::begin(1, 1)).unwrap();
         meta
     }
 

@@ -4,8 +4,8 @@
 use conclave_accounts::{Account, AccountChange, AccountRefusal, AccountRequest, Source};
 use conclave_xmpp::{BareJid, Credentials};
 
-use crate::meta::decide::Decided;
-use crate::meta::{CheckedLogin, LoginDigest, Meta, MetaChange, MetaDone, MetaRefusal, MetaRequest};
+use crate::decide::Decided;
+use crate::{CheckedLogin, LoginDigest, Meta, MetaChange, MetaDone, MetaRefusal, MetaRequest};
 
 /// A request about console admins. Only the admin socket may cause the first three.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -38,7 +38,7 @@ impl From<ConsoleRequest> for MetaRequest {
 }
 
 impl Meta {
-    pub(in crate::meta) fn decide_console(&self, request: &ConsoleRequest) -> Decided {
+    pub(crate) fn decide_console(&self, request: &ConsoleRequest) -> Decided {
         let changes = match request {
             ConsoleRequest::Grant { account, credentials, replaces } => self.grant_admin(account, credentials, *replaces)?,
             ConsoleRequest::Revoke(account) => self.revoke_admin(account)?,
@@ -53,11 +53,7 @@ impl Meta {
     /// Refuses `changes` unless `request` may make them to admins' accounts. Returns the ends of logins that must follow.
     ///
     /// It judges the changes of every request, so a new kind of request cannot bypass it.
-    pub(in crate::meta) fn protect_admins(
-        &self,
-        request: &MetaRequest,
-        changes: &[MetaChange],
-    ) -> Result<Vec<MetaChange>, MetaRefusal> {
+    pub(crate) fn protect_admins(&self, request: &MetaRequest, changes: &[MetaChange]) -> Result<Vec<MetaChange>, MetaRefusal> {
         let mut ended = Vec::new();
         for change in changes {
             let (jid, after) = match change {

@@ -3,7 +3,7 @@
 use conclave_accounts::{Account, AccountRefusal, Source};
 use conclave_xmpp::{BareJid, Credentials};
 
-use crate::meta::{Meta, MetaChange, UnixSeconds};
+use crate::{Meta, MetaChange, UnixSeconds};
 
 /// The lifetime of a login: a working day.
 const VALID_SECONDS: u64 = 8 * 3600;

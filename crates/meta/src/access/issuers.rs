@@ -5,7 +5,7 @@ use std::fmt;
 use conclave_accounts::AccountChange;
 use conclave_xmpp::BareJid;
 
-use crate::meta::{Actor, Meta, MetaChange};
+use crate::{Actor, Meta, MetaChange};
 
 /// The caller of the HTTP API who has created an invitation or a reset.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -48,7 +48,7 @@ impl Meta {
     }
 
     /// Removes the links of `account`, if `change` takes the console from it.
-    pub(in crate::meta) fn end_links_of_dismissed(&self, account: &BareJid, change: &AccountChange) -> Vec<MetaChange> {
+    pub(crate) fn end_links_of_dismissed(&self, account: &BareJid, change: &AccountChange) -> Vec<MetaChange> {
         let stays = matches!(change, AccountChange::Put(_, after) if after.is_admin && !after.standing().is_suspended);
         if stays || !self.is_console_admin(account) {
             return Vec::new();

@@ -3,8 +3,8 @@
 use conclave_accounts::{Account, AccountChange, AccountRefusal, Source};
 use conclave_xmpp::{BareJid, Credentials};
 
-use crate::meta::decide::Decided;
-use crate::meta::{AccountInvitation, InvitationDigest, Issuer, Meta, MetaChange, MetaDone};
+use crate::decide::Decided;
+use crate::{AccountInvitation, InvitationDigest, Issuer, Meta, MetaChange, MetaDone};
 
 /// The request to lock out all devices of an account.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -41,7 +41,7 @@ pub struct Leaver {
 }
 
 impl Meta {
-    pub(in crate::meta) fn lock_out(&self, lockout: &Lockout) -> Decided {
+    pub(crate) fn lock_out(&self, lockout: &Lockout) -> Decided {
         let jid = &lockout.account;
         let found = self.accounts().get(jid).filter(|found| found.generation == lockout.generation);
         let found = found.ok_or_else(|| self.accounts().absence(jid))?;
@@ -69,7 +69,7 @@ impl Meta {
     }
 
     /// Changes nothing if the account has changed since the search. That also covers a repeated request.
-    pub(in crate::meta) fn log_out_leaver(&self, leaver: &Leaver) -> Decided {
+    pub(crate) fn log_out_leaver(&self, leaver: &Leaver) -> Decided {
         let is_as_searched = |found: &&Account| {
             found.generation == leaver.generation && found.login_version == leaver.login_version && found.source == leaver.source
         };

@@ -4,8 +4,8 @@ use conclave_accounts::{AccountChange, AccountRefusal, AccountRequest, Source};
 use conclave_xmpp::{BareJid, Feature, is_dot_segment};
 
 use super::deleted_accounts::ADMINS;
-use crate::meta::decide::Decided;
-use crate::meta::{Meta, MetaChange, MetaDone, MetaRefusal};
+use crate::decide::Decided;
+use crate::{Meta, MetaChange, MetaDone, MetaRefusal};
 
 impl Meta {
     /// Fails unless the cluster's feature level has this kind of request.
@@ -16,7 +16,7 @@ impl Meta {
         }
     }
 
-    pub(in crate::meta) fn decide_account(&self, request: &AccountRequest) -> Decided {
+    pub(crate) fn decide_account(&self, request: &AccountRequest) -> Decided {
         self.check_level_of_account(request)?;
         let mut change = self.accounts().decide(request, self.next_generation())?;
         let (AccountChange::Put(jid, _) | AccountChange::Delete(jid)) = &change else {

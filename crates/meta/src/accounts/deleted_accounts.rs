@@ -4,7 +4,7 @@
 use conclave_xmpp::BareJid;
 use rpds::RedBlackTreeMapSync;
 
-use crate::meta::{Meta, MetaChange};
+use crate::{Meta, MetaChange};
 
 /// The setting that names the administrators' accounts.
 pub(super) const ADMINS: &str = "admins";
@@ -47,25 +47,27 @@ impl OpenDeletions {
         self.get(account).is_some_and(|deletion| deletion.number == number && deletion.shards.contains(&shard))
     }
 
-    pub(crate) fn get(&self, account: &BareJid) -> Option<&Deletion> {
+    /// The unfinished deletion of `account`, if there is one.
+    pub fn get(&self, account: &BareJid) -> Option<&Deletion> {
         self.by_account.get(account)
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    /// Whether all shards have finished all deletions.
+    pub fn is_empty(&self) -> bool {
         self.by_account.is_empty()
     }
 
     /// The accounts whose deletions have a higher number than this one, the oldest first.
-    pub(crate) fn after(&self, number: u64) -> impl Iterator<Item = (&u64, &BareJid)> {
+    pub fn after(&self, number: u64) -> impl Iterator<Item = (&u64, &BareJid)> {
         self.by_number.range(number + 1..)
     }
 
-    pub(in crate::meta) fn iter(&self) -> impl Iterator<Item = (&BareJid, &Deletion)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&BareJid, &Deletion)> {
         self.by_account.iter()
     }
 
     /// Whether one is an unchanged clone of the other.
-    pub(in crate::meta) fn is_clone_of(&self, other: &OpenDeletions) -> bool {
+    pub fn is_clone_of(&self, other: &OpenDeletions) -> bool {
         self.by_account.ptr_eq(&other.by_account)
     }
 }
@@ -85,7 +87,7 @@ impl Meta {
     ///
     /// The same counter numbers each deletion. After deletion N, shards refuse generations below N for the deleted name. A new
     /// account gets at least N, so shards accept it.
-    pub(in crate::meta) fn next_generation(&self) -> u64 {
+    pub(crate) fn next_generation(&self) -> u64 {
         self.account_tables.deletions
     }
 
@@ -100,7 +102,7 @@ impl Meta {
     }
 
     /// The changes that take `account` out of the settings and the groups.
-    pub(in crate::meta) fn without_rights(&self, account: &BareJid) -> Vec<MetaChange> {
+    pub(crate) fn without_rights(&self, account: &BareJid) -> Vec<MetaChange> {
         let settings = self.without_admin(account).into_iter().chain(self.end_reports_to(account));
         settings.chain(self.teams.remove_account(account)).collect()
     }
@@ -114,7 +116,7 @@ impl Meta {
     }
 
     /// Records that the shards in `cleared` have removed a deleted account from all their rooms.
-    pub(in crate::meta) fn cleared(&self, account: &BareJid, cleared: &Deletion) -> Vec<MetaChange> {
+    pub(crate) fn cleared(&self, account: &BareJid, cleared: &Deletion) -> Vec<MetaChange> {
         let Some(deletion) =
             self.account_tables.deleted_accounts.get(account).filter(|deletion| deletion.number == cleared.number)
         else {

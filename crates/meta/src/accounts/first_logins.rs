@@ -3,8 +3,8 @@
 use conclave_accounts::{AccountRequest, Source};
 use conclave_xmpp::{BareJid, Credentials};
 
-use crate::meta::decide::Decided;
-use crate::meta::{Meta, MetaDone, UnixSeconds};
+use crate::decide::Decided;
+use crate::{Meta, MetaDone, UnixSeconds};
 
 /// A login that an outside source has verified, and whose account is missing, has no subject yet, or had left the source.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -27,7 +27,7 @@ impl FirstLogin {
 }
 
 impl Meta {
-    pub(in crate::meta) fn admit_all(&self, logins: &[FirstLogin], now: UnixSeconds) -> Decided {
+    pub(crate) fn admit_all(&self, logins: &[FirstLogin], now: UnixSeconds) -> Decided {
         let mut changes = self.expire_used_names(now);
 
         // Each login sees those before it, because two people may claim one name.

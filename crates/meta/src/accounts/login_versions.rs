@@ -2,11 +2,11 @@
 
 use conclave_accounts::{Account, AccountChange};
 
-use crate::meta::{Meta, MetaChange, MetaRequest};
+use crate::{Meta, MetaChange, MetaRequest};
 
 impl Meta {
     /// Sets the versions of each account that `request` puts, and the keys that it keeps from a lockout.
-    pub(in crate::meta) fn set_login_versions(&self, request: &MetaRequest, changes: &mut [MetaChange]) {
+    pub(crate) fn set_login_versions(&self, request: &MetaRequest, changes: &mut [MetaChange]) {
         for change in changes {
             if let MetaChange::Account(AccountChange::Put(jid, after)) = change
                 && let Some(before) = self.accounts().get(jid)

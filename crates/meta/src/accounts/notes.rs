@@ -3,8 +3,8 @@
 use conclave_accounts::AccountChange;
 use conclave_xmpp::{BareJid, Feature};
 
-use crate::meta::decide::Decided;
-use crate::meta::{Meta, MetaChange, MetaDone, UnixSeconds};
+use crate::decide::Decided;
+use crate::{Meta, MetaChange, MetaDone, UnixSeconds};
 
 /// A login is noted only if the last noted one is this old. So an account costs meta at most one change an hour.
 const LOGIN_PAUSE_SECONDS: u64 = 3600;
@@ -40,7 +40,7 @@ impl Meta {
         is_due && self.has(Feature::Identities) && self.accounts().get(account).is_some()
     }
 
-    pub(in crate::meta) fn note_logins(&self, accounts: &[BareJid], now: UnixSeconds) -> Decided {
+    pub(crate) fn note_logins(&self, accounts: &[BareJid], now: UnixSeconds) -> Decided {
         self.check_level(Feature::Identities)?;
         let note = |account: &BareJid| {
             MetaChange::AccountNotes(account.clone(), AccountNotes { last_login: Some(now), ..self.notes_on(account) })
@@ -49,7 +49,7 @@ impl Meta {
     }
 
     /// A repeated suspension keeps its time, and its reason unless it has a new one.
-    pub(in crate::meta) fn note_suspension(&self, account: &BareJid, asked: &Suspension) -> Decided {
+    pub(crate) fn note_suspension(&self, account: &BareJid, asked: &Suspension) -> Decided {
         self.check_level(Feature::Identities)?;
         let former = self.notes_on(account);
         let suspension = match former.suspension.clone() {
@@ -64,7 +64,7 @@ impl Meta {
     }
 
     /// Removes the notes that `changes` make untrue.
-    pub(in crate::meta) fn outdated_notes(&self, changes: &[MetaChange]) -> Vec<MetaChange> {
+    pub(crate) fn outdated_notes(&self, changes: &[MetaChange]) -> Vec<MetaChange> {
         let outdated = |change: &MetaChange| {
             let (jid, notes) = match change {
                 MetaChange::Account(AccountChange::Delete(jid)) => (jid, AccountNotes::default()),

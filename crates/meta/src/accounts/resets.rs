@@ -3,8 +3,8 @@
 use conclave_accounts::{AccountChange, AccountRefusal, AccountRequest};
 use conclave_xmpp::{BareJid, Credentials, Timestamp};
 
-use crate::meta::decide::Decided;
-use crate::meta::{AccountInvitation, Meta, MetaChange, MetaDone};
+use crate::decide::Decided;
+use crate::{AccountInvitation, Meta, MetaChange, MetaDone};
 
 /// A session's change of its own account (XEP-0077).
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -22,7 +22,7 @@ pub struct OwnChange {
 }
 
 impl Meta {
-    pub(in crate::meta) fn check_resettable(&self, jid: &BareJid, reset: &AccountInvitation) -> Result<(), AccountRefusal> {
+    pub(crate) fn check_resettable(&self, jid: &BareJid, reset: &AccountInvitation) -> Result<(), AccountRefusal> {
         let account = self.accounts().get(jid).ok_or_else(|| self.accounts().absence(jid))?;
         if account.is_admin && reset.issuer.is_some() {
             Err(AccountRefusal::ConsoleAdmin(jid.clone()))
@@ -36,7 +36,7 @@ impl Meta {
     }
 
     /// Like every change of the account, this removes its reset.
-    pub(in crate::meta) fn use_reset(&self, jid: &BareJid, credentials: &Credentials) -> Decided {
+    pub(crate) fn use_reset(&self, jid: &BareJid, credentials: &Credentials) -> Decided {
         let (mut changes, done) = self.decide_account(&AccountRequest::SetPassword(jid.clone(), credentials.clone()))?;
         for change in &mut changes {
             if let MetaChange::Account(AccountChange::Put(_, account)) = change {
@@ -47,7 +47,7 @@ impl Meta {
     }
 
     /// XEP-0077 asks for no old password, so a thief's session could otherwise undo a reset or an admin's new password.
-    pub(in crate::meta) fn change_own_account(&self, change: &OwnChange) -> Decided {
+    pub(crate) fn change_own_account(&self, change: &OwnChange) -> Decided {
         let OwnChange { account, resets, login_version, credentials, trashes_at } = change;
         let found = self.accounts().get(account).ok_or_else(|| AccountRefusal::Absent(account.clone()))?;
 

@@ -3,9 +3,9 @@
 use conclave_accounts::{Account, AccountChange, AccountRefusal, Source};
 use conclave_xmpp::{BareJid, Feature};
 
-use crate::meta::decide::Decided;
-use crate::meta::{Meta, MetaChange, MetaDone};
+use crate::decide::Decided;
 use crate::planted::{self, Bug};
+use crate::{Meta, MetaChange, MetaDone};
 
 /// The entry that a round of the directory has found for an unbound account. Since feature level 22.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -50,7 +50,7 @@ impl Meta {
     }
 
     /// Skips each account that has changed since the search. The others keep all their flags.
-    pub(in crate::meta) fn bind_accounts(&self, bindings: &[Binding]) -> Decided {
+    pub(crate) fn bind_accounts(&self, bindings: &[Binding]) -> Decided {
         self.check_level(Feature::Identities)?;
 
         // Each binding sees those before it, because one entry may have two names.

@@ -3,9 +3,9 @@
 use conclave_accounts::{Account, AccountChange, AccountRefusal, Trashed};
 use conclave_xmpp::{BareJid, Feature, Timestamp};
 
-use crate::meta::decide::Decided;
-use crate::meta::{Meta, MetaChange, MetaDone, MetaRequest};
+use crate::decide::Decided;
 use crate::planted::{self, Bug};
+use crate::{Meta, MetaChange, MetaDone, MetaRequest};
 
 /// A request that moves an account into the trash or out of it. Since feature level 22.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -53,7 +53,7 @@ impl From<AccountTrashRequest> for MetaRequest {
 }
 
 impl Meta {
-    pub(in crate::meta) fn decide_account_trash(&self, request: &AccountTrashRequest) -> Decided {
+    pub(crate) fn decide_account_trash(&self, request: &AccountTrashRequest) -> Decided {
         self.check_level(Feature::AccountTrash)?;
         let AccountTrashRequest { account: jid, action, now, .. } = request;
         let absent = || AccountRefusal::Absent(jid.clone());

@@ -5,8 +5,8 @@ use conclave_accounts::{AccountRequest, Source, SubjectIndex};
 use conclave_xmpp::{BareJid, Feature, Timestamp};
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
-use crate::meta::decide::Decided;
-use crate::meta::{FirstLogin, Meta, MetaChange, UnixSeconds};
+use crate::decide::Decided;
+use crate::{FirstLogin, Meta, MetaChange, UnixSeconds};
 
 /// The maximum number of used names. Every node keeps them in memory. The oldest deletion goes first.
 const NAMES_MAX: usize = 100_000;
@@ -99,7 +99,7 @@ impl Meta {
         creates && !has_expired(deleted, now) && login.issued.is_none_or(|issued| issued < deleted.into())
     }
 
-    pub(in crate::meta) fn delete_account(&self, account: &BareJid, now: UnixSeconds) -> Decided {
+    pub(crate) fn delete_account(&self, account: &BareJid, now: UnixSeconds) -> Decided {
         let (mut changes, done) = self.decide_account(&AccountRequest::Delete(account.clone()))?;
         changes.extend(self.note_used_name(account, Timestamp(now.0.saturating_mul(1000))));
         Ok((changes, done))

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Acme, AcmeNames, AcmeTarget, DAY, HOUR, end_of_pause};
-use crate::meta::UnixSeconds;
+use crate::UnixSeconds;
 
 /// The longest `Retry-After` that counts. The rate limits of Let's Encrypt span a week.
 const RETRY_AFTER_SECONDS_MAX: u64 = 7 * DAY;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Acme, AcmeTarget};
-use crate::meta::{Meta, MetaChange, UnixSeconds};
+use crate::{Meta, MetaChange, UnixSeconds};
 
 const SETTING: &str = "acme_names";
 
@@ -28,7 +28,7 @@ impl Meta {
     }
 
     /// Adds the former host of `files_url` to `acme_names`, because the links in old messages name it.
-    pub(in crate::meta) fn keep_files_host(&self, key: &str, value: &str) -> Option<MetaChange> {
+    pub(crate) fn keep_files_host(&self, key: &str, value: &str) -> Option<MetaChange> {
         if key != "files_url" {
             return None;
         }

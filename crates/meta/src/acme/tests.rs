@@ -1,8 +1,8 @@
 mod attempts;
 
 use super::*;
-use crate::meta::tests::{ask, cluster_of};
-use crate::meta::{MetaRequest, for_backup};
+use crate::tests::{ask, cluster_of};
+use crate::{MetaRequest, for_backup};
 
 fn target(names: &[&str]) -> AcmeTarget {
     AcmeTarget { directory: "https://ca.test/dir".to_owned(), names: names.iter().map(ToString::to_string).collect() }

@@ -1,10 +1,8 @@
-use conclave_accounts::{AccountRequest, AccountStep, DataChange, SessionChange};
-use conclave_xmpp::Fragment;
+use conclave_accounts::AccountRequest;
 
 use super::super::tests::cluster_of;
 use super::super::{MetaRequest, UnixSeconds};
 use super::*;
-use crate::shard::Shard;
 
 const KEYS: Decoy = Decoy { secret: [7; 32], iterations: 4096 };
 
@@ -30,20 +28,16 @@ fn meta_after(story: &str) -> Meta {
 
 fn names_in(shards: [&str; 2]) -> NamesInShards {
     let mut names = NamesInShards::default();
-    for (number, story) in (0..).zip(shards) {
-        let mut shard = Shard::default();
+    for (shard, story) in (0..).zip(shards) {
+        names.note_shard(shard);
+
         for event in story.split_whitespace() {
-            let step = match event {
-                "delete" => AccountStep::Session(SessionChange::Deleted { account: ann(), generation: 1 }),
-                "delete-bob" => {
-                    AccountStep::Session(SessionChange::Deleted { account: BareJid::from_stored("bob@h"), generation: 2 })
-                }
-                "vcard" => AccountStep::Data(ann(), DataChange::VCard(Some(Fragment::default()))),
-                _ => AccountStep::Data(ann(), DataChange::RosterVersion(Some("1".into()))),
-            };
-            drop(shard.sessions.apply_step(&step, 0));
+            match event {
+                "delete" => names.note_deletion(shard, ann(), 1),
+                "delete-bob" => names.note_deletion(shard, BareJid::from_stored("bob@h"), 2),
+                _ => names.note_owner(shard, ann()),
+            }
         }
-        shard.freeze().for_each(|(key, value)| names.note(number, &key, &value).unwrap());
     }
     names
 }
@@ -53,7 +47,7 @@ fn no_name_is_left_free_with_data_and_no_living_account_loses_any() {
     for (in_meta, in_shards, is_salvaged, account, reopened) in [
         ("add", ["", "data"], false, "kept", &[][..]),
         ("", ["", "data"], false, "locked", &[]),
-        ("", ["vcard", ""], false, "locked", &[]),
+        ("", ["data", ""], false, "locked", &[]),
         ("add", ["data", "delete"], false, "none", &[0]),
         ("add", ["", "delete data"], false, "locked", &[0]),
         ("", ["data", "delete"], false, "none", &[0]),

@@ -3,7 +3,7 @@
 use std::ops::RangeBounds;
 
 use super::{ClusterView, GroupName, GroupView, NodePhase, NodeView};
-use crate::meta::REPLICAS;
+use crate::REPLICAS;
 use crate::wholeness::{BEHIND_MAX, Wholeness};
 
 /// A restore skips at least this many log indexes. A replica that lags further has no entry yet, and the figure says nothing.

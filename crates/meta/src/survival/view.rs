@@ -55,7 +55,7 @@ pub struct NodeView {
     pub bad_links: Vec<u32>,
     /// Whether it is becoming the gateway.
     pub is_taking_over_gateway: bool,
-    /// Whether it has the only copy of sessions that it has yet to [adopt](crate::journal::adoption).
+    /// Whether it has the only copy of sessions that it has yet to adopt.
     pub is_adopting: bool,
 }
 

@@ -11,7 +11,7 @@ use conclave_xmpp::{BareJid, Nick};
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
 use super::{TeamChange, Teams};
-use crate::meta::{Meta, MetaChange};
+use crate::{Meta, MetaChange};
 
 /// The new full name of each account; `None` removes the name.
 pub type Renames = BTreeMap<BareJid, Option<FullName>>;
@@ -87,13 +87,13 @@ impl Teams {
     }
 
     /// Includes every member whose name or nick has changed since `former`.
-    pub(crate) fn renamed_since<'a>(&'a self, former: &Teams) -> impl Iterator<Item = &'a BareJid> + use<'a> {
+    pub fn renamed_since<'a>(&'a self, former: &Teams) -> impl Iterator<Item = &'a BareJid> + use<'a> {
         let first = (former.revision.saturating_add(1), BareJid::from_stored(""));
         let later = self.names.by_revision.range(first..);
         later.take_while(move |(revision, _)| *revision <= self.revision).map(|(_, account)| account)
     }
 
-    pub(in crate::meta) fn name_record(&self, account: &BareJid) -> Option<&NameRecord> {
+    pub(crate) fn name_record(&self, account: &BareJid) -> Option<&NameRecord> {
         self.names.by_account.get(account)
     }
 }
@@ -117,7 +117,7 @@ impl Meta {
     }
 
     /// `None` if the account has this name and its nick already. `teams` has the earlier changes of the same entry.
-    pub(in crate::meta) fn name_change(&self, teams: &Teams, account: &BareJid, name: Option<&FullName>) -> Option<TeamChange> {
+    pub(crate) fn name_change(&self, teams: &Teams, account: &BareJid, name: Option<&FullName>) -> Option<TeamChange> {
         let nick = name.and_then(|name| self.free_nick(teams, account, name));
         if teams.full_name(account) == name && teams.nick(account) == nick.as_ref() {
             return None;

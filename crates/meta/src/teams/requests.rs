@@ -5,8 +5,8 @@ use conclave_xmpp::{BareJid, Feature, Timestamp};
 
 use super::limits::check_name;
 use super::{LostRoom, Renames, Team, TeamChange, TeamEdit, TeamId, Teams};
-use crate::meta::decide::Decided;
-use crate::meta::{Meta, MetaChange, MetaDone, MetaRefusal, MetaRequest};
+use crate::decide::Decided;
+use crate::{Meta, MetaChange, MetaDone, MetaRefusal, MetaRequest};
 
 /// A request about teams. Each is carried out whole or not at all.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -74,7 +74,7 @@ pub enum TeamRefusal {
 }
 
 impl Meta {
-    pub(in crate::meta) fn decide_team(&self, request: &TeamRequest) -> Decided {
+    pub(crate) fn decide_team(&self, request: &TeamRequest) -> Decided {
         if let TeamRequest::Trash { .. } | TeamRequest::Restore(_) | TeamRequest::Erase { .. } = request {
             self.check_level(Feature::AccountTrash)?;
         }
@@ -116,7 +116,7 @@ impl Teams {
     }
 
     /// Adds a new account to these teams. It skips a full or deleted one, which must not keep a person from logging in.
-    pub(in crate::meta) fn add_new_account(&self, account: &BareJid, ids: &[TeamId]) -> Vec<MetaChange> {
+    pub(crate) fn add_new_account(&self, account: &BareJid, ids: &[TeamId]) -> Vec<MetaChange> {
         let edit = TeamEdit { add: [account.clone()].into(), ..TeamEdit::default() };
         let mut after = self.clone();
         let mut changes = Vec::new();
@@ -130,7 +130,7 @@ impl Teams {
     }
 
     /// Removes a deleted account from all teams and those in the trash, and its full name. Otherwise the next account of its JID would inherit them.
-    pub(in crate::meta) fn remove_account(&self, account: &BareJid) -> Vec<MetaChange> {
+    pub(crate) fn remove_account(&self, account: &BareJid) -> Vec<MetaChange> {
         let edit = TeamEdit { remove: [account.clone()].into(), ..TeamEdit::default() };
         let teams = self.of_account(account).chain(self.trashed_with(account));
         let removals = self.with_revision(teams.map(|team| TeamChange::Edit(team.id, edit.clone())));

@@ -10,7 +10,7 @@ use rpds::RedBlackTreeMapSync;
 
 use super::limits::{ROOMS_MAX, TEAMS_MAX};
 use super::{Team, TeamChange, TeamEdit, TeamId, TeamRefusal, Teams};
-use crate::meta::MetaChange;
+use crate::MetaChange;
 use crate::planted::{self, Bug};
 
 /// How many teams the trash holds. All may be deleted at once.
@@ -87,7 +87,7 @@ impl Teams {
     }
 
     /// The addresses at which teams have lost rooms.
-    pub(crate) fn lost_addresses(&self) -> impl Iterator<Item = &BareJid> {
+    pub fn lost_addresses(&self) -> impl Iterator<Item = &BareJid> {
         self.trash.lost_rooms.keys()
     }
 

@@ -1,8 +1,8 @@
 use conclave_xmpp::Timestamp;
 
 use super::{ask, cluster_of};
-use crate::meta::audit::ROWS_MAX;
-use crate::meta::{ActorKind, AuditOutcome, AuditRow, InvitationId, Meta, MetaChange, MetaRequest};
+use crate::audit::ROWS_MAX;
+use crate::{ActorKind, AuditOutcome, AuditRow, InvitationId, Meta, MetaChange, MetaRequest};
 
 fn row(nonce: u64, kind: ActorKind) -> AuditRow {
     AuditRow {

@@ -1,5 +1,5 @@
 use super::{ask, cluster_of, settings};
-use crate::meta::{BanListEdit, BanListSource, MetaChange, MetaRefusal, MetaRequest};
+use crate::{BanListEdit, BanListSource, MetaChange, MetaRefusal, MetaRequest};
 
 fn edit(list: &str, revision: u64, added: &[u8], removed: &[u8]) -> MetaRequest {
     let hashes = |bytes: &[u8]| bytes.iter().map(|byte| [*byte; 32]).collect();

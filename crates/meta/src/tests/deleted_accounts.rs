@@ -63,14 +63,12 @@ fn the_next_account_of_the_name_does_not_run_the_service() {
 }
 
 #[test]
-fn a_shard_gets_the_open_deletions_without_a_copy() {
+fn a_clone_has_the_same_lives_until_a_deletion_changes() {
     let mut meta = cluster_of(3);
     add(&mut meta, b"salt").unwrap();
     delete(&mut meta).unwrap();
 
     let published = meta.clone();
-    let directory = crate::home::Directory::of(&published, 0, Default::default(), Default::default());
-    assert!(directory.being_deleted.is_clone_of(meta.deleted_accounts()));
     assert!(published.has_lives_of(&meta));
 
     clear(&mut meta, 1, 0);

@@ -8,7 +8,7 @@ use conclave_accounts::features::roster::Contact;
 use conclave_accounts::{Account, AccountData};
 use conclave_muc::RoomState;
 
-use crate::meta::Meta;
+use crate::Meta;
 
 fn of_meta(meta: Meta) {
     let Meta {

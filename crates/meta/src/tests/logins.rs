@@ -236,8 +236,7 @@ fn an_invitation_expires_and_a_later_one_removes_it() {
         AccountInvitation { created: UnixSeconds(2 * WEEK), ..invitation(None, None) },
     ))
     .unwrap();
-    let left =
-        Vec::from_iter(site.stored("invitation/").iter().flat_map(|value| (wire::meta::records::INVITATIONS.decode)(value)));
+    let left = Vec::from_iter(site.stored("invitation/").iter().flat_map(|value| (wire::records::INVITATIONS.decode)(value)));
     assert!(matches!(left[..], [MetaChange::Invitation(only, _)] if only == digest(3)), "{left:?}");
 }
 

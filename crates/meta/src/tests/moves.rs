@@ -34,9 +34,9 @@ impl Site {
     }
 
     fn ask(&mut self, request: MetaRequest) {
-        assert_eq!(wire::meta::decode_request(&wire::meta::encode_request(&request)).unwrap(), request);
+        assert_eq!(wire::decode_request(&wire::encode_request(&request)).unwrap(), request);
         let Ok((changes, _)) = self.meta.decide(&request) else { return };
-        let changes = wire::meta::decode_entry(&wire::meta::encode_entry(&changes)).unwrap();
+        let changes = wire::decode_entry(&wire::encode_entry(&changes)).unwrap();
         changes.iter().for_each(|change| self.meta.apply(change));
     }
 

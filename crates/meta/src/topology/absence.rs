@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::incarnation::Incarnation;
-use crate::meta::{MetaChange, MetaRequest, NodeEntry, Topology};
+use crate::{Incarnation, MetaChange, MetaRequest, NodeEntry, Topology};
 
 pub(super) const REPAIR_AFTER_SECONDS: &str = "repair_after_seconds";
 
@@ -31,7 +30,7 @@ impl Topology {
         self.nodes.get(&node)?.absence
     }
 
-    pub(in crate::meta) fn is_absent(&self, node: u32) -> bool {
+    pub(crate) fn is_absent(&self, node: u32) -> bool {
         self.absence(node) == Some(Absence::Absent)
     }
 
@@ -41,7 +40,7 @@ impl Topology {
     }
 
     /// Does nothing if the node has started or stopped since the leader's timer ran out.
-    pub(in crate::meta) fn mark_absent(&self, incarnation: Incarnation, is_absent: bool) -> Vec<MetaChange> {
+    pub(crate) fn mark_absent(&self, incarnation: Incarnation, is_absent: bool) -> Vec<MetaChange> {
         let Some(entry) = self.nodes.get(&incarnation.node) else { return Vec::new() };
         let absence = is_absent.then_some(Absence::Absent);
 

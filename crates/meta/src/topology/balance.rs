@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::placement::weight;
-use crate::meta::Topology;
+use crate::Topology;
 
 impl Topology {
     /// The preferred home of every shard. First the shards are spread evenly, as if all nodes were up. Then the shards of the
@@ -157,8 +157,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::meta::NodeEntry;
-    use crate::meta::{NodeState, Placement};
+    use crate::{NodeEntry, NodeState, Placement};
 
     /// The algorithm of the first release, as a reference. It is slower, and must give the same results.
     mod first {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::meta::{MetaChange, MetaRefusal, NodeEntry, NodeState, Topology};
+use crate::{MetaChange, MetaRefusal, NodeEntry, NodeState, Topology};
 
 /// A node that wants to stop asks the meta leader for permission every second. The leader forgets a request that is not repeated
 /// within this time.
@@ -14,12 +14,7 @@ impl Topology {
     /// cluster is shutting down, so all may drain.
     ///
     /// `is_safe` says whether every Raft group keeps a majority without `node`. `leaving` lists the nodes that want to stop.
-    pub(in crate::meta) fn drain_when_safe(
-        &self,
-        node: u32,
-        is_safe: bool,
-        leaving: &[u32],
-    ) -> Result<Vec<MetaChange>, MetaRefusal> {
+    pub(crate) fn drain_when_safe(&self, node: u32, is_safe: bool, leaving: &[u32]) -> Result<Vec<MetaChange>, MetaRefusal> {
         let entry = self.nodes.get(&node).ok_or(MetaRefusal::NoSuchNode(node))?;
         if entry.draining {
             return Ok(Vec::new());
@@ -35,7 +30,7 @@ impl Topology {
     }
 
     /// Like `drain_when_safe`, without the exception for a cluster that shuts down.
-    pub(in crate::meta) fn drain_if_others_serve(&self, node: u32) -> Result<Vec<MetaChange>, MetaRefusal> {
+    pub(crate) fn drain_if_others_serve(&self, node: u32) -> Result<Vec<MetaChange>, MetaRefusal> {
         let entry = self.nodes.get(&node).ok_or(MetaRefusal::NoSuchNode(node))?;
         if entry.draining {
             return Ok(Vec::new());
@@ -79,9 +74,8 @@ impl StopWishes {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::meta::Meta;
-    use crate::meta::MetaRequest;
-    use crate::meta::tests::{self, cluster_of, end};
+    use crate::tests::{self, cluster_of, end};
+    use crate::{Meta, MetaRequest};
 
     fn ask(meta: &mut Meta, node: u32, is_safe: bool, leaving: &[u32]) -> Result<(), MetaRefusal> {
         tests::ask(meta, MetaRequest::DrainWhenSafe { node, is_safe, leaving: leaving.to_vec() }).map(drop)

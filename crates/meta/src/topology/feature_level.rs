@@ -6,7 +6,7 @@
 
 use conclave_xmpp::Feature;
 
-use crate::meta::{MetaChange, MetaRefusal, NodeEntry, Topology};
+use crate::{MetaChange, MetaRefusal, NodeEntry, Topology};
 
 /// The feature level of data from before there were levels, which records none.
 const FEATURE_LEVEL_FIRST: u32 = 1;
@@ -54,7 +54,7 @@ impl Topology {
         self.came().filter(|(_, entry)| entry.speaks() < FEATURE_LEVEL_MIN).map(|(node, _)| *node)
     }
 
-    pub(in crate::meta) fn raise_feature_level(&self, to: u32) -> Result<Vec<MetaChange>, MetaRefusal> {
+    pub(crate) fn raise_feature_level(&self, to: u32) -> Result<Vec<MetaChange>, MetaRefusal> {
         let is = self.feature_level();
         if to < is {
             return Err(MetaRefusal::Level { is });
@@ -68,7 +68,7 @@ impl Topology {
     }
 
     /// Refuses a node whose highest feature level, `speaks`, is below the cluster's. That node could not read all records.
-    pub(in crate::meta) fn check_feature_level(&self, node: u32, speaks: u32) -> Result<(), MetaRefusal> {
+    pub(crate) fn check_feature_level(&self, node: u32, speaks: u32) -> Result<(), MetaRefusal> {
         let level = self.feature_level();
         if speaks >= level { Ok(()) } else { Err(MetaRefusal::Behind { nodes: vec![node], level }) }
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::invitations::INVITED_MAX;
-use crate::meta::Topology;
+use crate::Topology;
 
 /// The nodes of the cluster according to a peer's copy of meta.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -42,8 +42,8 @@ impl Topology {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::meta::MetaChange;
-    use crate::meta::tests::cluster_of;
+    use crate::MetaChange;
+    use crate::tests::cluster_of;
 
     fn at(nodes: &[u32]) -> BTreeMap<u32, String> {
         nodes.iter().map(|node| (*node, format!("h{node}:1"))).collect()

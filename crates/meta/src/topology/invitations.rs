@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::meta::decide::Decided;
-use crate::meta::{MetaChange, MetaDone, MetaRefusal, NodeEntry, NodeState, Topology};
+use crate::decide::Decided;
+use crate::{MetaChange, MetaDone, MetaRefusal, NodeEntry, NodeState, Topology};
 
 /// The maximum number of nodes that are invited to the cluster and have not joined. Each costs a certificate, and an entry in
 /// every replica of meta.
@@ -12,13 +12,13 @@ pub(super) const INVITED_MAX: usize = 64;
 
 impl Topology {
     /// The nodes that are invited to the cluster and have not joined. Their invitations are eventually
-    /// [withdrawn](crate::meta::MetaRequest::Withdraw). Omits the cluster's initial nodes, whose invitations never expire.
+    /// [withdrawn](crate::MetaRequest::Withdraw). Omits the cluster's initial nodes, whose invitations never expire.
     pub fn open_invitations(&self) -> BTreeSet<u32> {
         let open = |entry: &NodeEntry| entry.state == NodeState::Invited && entry.runs_out;
         self.nodes.iter().filter(|(_, entry)| open(entry)).map(|(node, _)| *node).collect()
     }
 
-    pub(in crate::meta) fn invite(&self, peer: &str) -> Decided {
+    pub(crate) fn invite(&self, peer: &str) -> Decided {
         let open = self.nodes.values().filter(|entry| entry.state == NodeState::Invited).count();
         if open >= INVITED_MAX {
             return Err(MetaRefusal::TooManyInvited { max: INVITED_MAX as u32 });
@@ -30,7 +30,7 @@ impl Topology {
     }
 
     /// Withdraws a node's invitation to the cluster, unless the node has joined meanwhile.
-    pub(in crate::meta) fn withdraw(&self, node: u32) -> Vec<MetaChange> {
+    pub(crate) fn withdraw(&self, node: u32) -> Vec<MetaChange> {
         self.open_invitations().take(&node).map(MetaChange::Forget).into_iter().collect()
     }
 }

@@ -12,7 +12,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::targets::{EveningSearch, Targets};
-use crate::meta::{MetaChange, NodeEntry, Placement, Topology};
+use crate::{MetaChange, NodeEntry, Placement, Topology};
 pub use plan::{Move, MovePlan, MoveReason, MoveStage, Obstacle, PlannedMove};
 pub use retries::MoveRetries;
 use space::Disks;
@@ -50,7 +50,7 @@ impl Topology {
     }
 
     /// Does nothing if another decision has overtaken the plan.
-    pub(in crate::meta) fn begin_move(&self, planned: &Move) -> Vec<MetaChange> {
+    pub(crate) fn begin_move(&self, planned: &Move) -> Vec<MetaChange> {
         let Move { shard, from, to } = planned;
         match self.placement(*shard) {
             Some(at) if at.target == *from && from != to && at.maker.is_none() && self.is_valid_target(at, to) => {

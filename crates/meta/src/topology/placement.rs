@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use sha2::{Digest, Sha256};
 
 use super::targets::{EveningSearch, Targets};
-use crate::meta::{MetaChange, NodeEntry, Placement, Topology};
+use crate::{MetaChange, NodeEntry, Placement, Topology};
 
 /// The usual number of voters of a Raft group, if the cluster has enough nodes. The group survives the loss of one.
 pub const REPLICAS: usize = 3;
@@ -18,7 +18,7 @@ pub const SHARD_REPLICAS: &str = "shard_replicas";
 
 impl Topology {
     /// The nodes that may get replicas.
-    pub(in crate::meta) fn members(&self) -> impl Iterator<Item = (u32, &NodeEntry)> {
+    pub(crate) fn members(&self) -> impl Iterator<Item = (u32, &NodeEntry)> {
         self.nodes.iter().filter(|(_, entry)| entry.holds_replicas()).map(|(node, entry)| (*node, entry))
     }
 
@@ -70,7 +70,7 @@ impl Topology {
     }
 
     /// The changes that spread the shards without a placement evenly over the nodes.
-    pub(in crate::meta) fn place_new_shards(&self) -> Vec<MetaChange> {
+    pub(crate) fn place_new_shards(&self) -> Vec<MetaChange> {
         let new: BTreeSet<u16> = (0..self.head.shards).filter(|shard| !self.placements.contains_key(shard)).collect();
         let awaited = if self.placements.is_empty() { self.head.wait_for.max(1) } else { 1 };
         if new.is_empty() || (self.members().count() as u64) < u64::from(awaited) {
@@ -115,7 +115,7 @@ impl Topology {
     }
 
     /// The change that updates the meta voters; `None` if they are already right.
-    pub(in crate::meta) fn choose_meta_voters(&self) -> Option<MetaChange> {
+    pub(crate) fn choose_meta_voters(&self) -> Option<MetaChange> {
         let chosen = self.next_meta_voters();
         (chosen != self.head.meta_voters).then_some(MetaChange::MetaVoters(chosen))
     }

@@ -1,6 +1,6 @@
 //! What meta records about each node.
 
-use crate::meta::{Absence, Location, NodeRelays};
+use crate::{Absence, Location, NodeRelays};
 
 /// Meta's record of one node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -4,7 +4,7 @@
 
 use conclave_xmpp::external_services::IceServer;
 
-use crate::meta::{MetaChange, MetaRefusal, NodeEntry, Topology};
+use crate::{MetaChange, MetaRefusal, NodeEntry, Topology};
 
 /// The most nodes whose relays a client is told. A call allocates at each relay, and three survive two failures.
 const LISTED_NODES_MAX: usize = 3;
@@ -59,7 +59,7 @@ impl Topology {
         OfferedRelays { listed, known }
     }
 
-    pub(in crate::meta) fn report_relays(&self, node: u32, relays: &Option<NodeRelays>) -> Result<Vec<MetaChange>, MetaRefusal> {
+    pub(crate) fn report_relays(&self, node: u32, relays: &Option<NodeRelays>) -> Result<Vec<MetaChange>, MetaRefusal> {
         let entry = self.nodes.get(&node).ok_or(MetaRefusal::NoSuchNode(node))?;
         if entry.relays == *relays {
             return Ok(Vec::new());

@@ -1,6 +1,6 @@
 //! The removal of a node. The planner moves its shards away; then the node drains, and meta forgets it.
 
-use crate::meta::{MetaChange, MetaRefusal, MetaRequest, NodeEntry, NodeState, Topology};
+use crate::{MetaChange, MetaRefusal, MetaRequest, NodeEntry, NodeState, Topology};
 
 impl Topology {
     /// Whether `node` is being removed.
@@ -28,7 +28,7 @@ impl Topology {
         self.nodes.keys().copied().filter(|node| self.is_leaving(*node) && !self.has_shards(*node))
     }
 
-    pub(in crate::meta) fn has_shards(&self, node: u32) -> bool {
+    pub(crate) fn has_shards(&self, node: u32) -> bool {
         self.placements.values().any(|at| at.has(node))
     }
 
@@ -42,7 +42,7 @@ impl Topology {
         Ok(after)
     }
 
-    pub(in crate::meta) fn remove(&self, node: u32) -> Result<Vec<MetaChange>, MetaRefusal> {
+    pub(crate) fn remove(&self, node: u32) -> Result<Vec<MetaChange>, MetaRefusal> {
         let entry = self.nodes.get(&node).ok_or(MetaRefusal::NoSuchNode(node))?;
         if entry.incarnation == 0 {
             return Ok(vec![MetaChange::Forget(node)]);
@@ -67,7 +67,7 @@ impl Topology {
     }
 
     /// The moves that have begun go on, and the planner then gives the node its share back.
-    pub(in crate::meta) fn cancel_removal(&self, node: u32) -> Result<Vec<MetaChange>, MetaRefusal> {
+    pub(crate) fn cancel_removal(&self, node: u32) -> Result<Vec<MetaChange>, MetaRefusal> {
         let entry = self.nodes.get(&node).ok_or(MetaRefusal::NoSuchNode(node))?;
         if entry.state != NodeState::Leaving {
             return Ok(Vec::new());
@@ -80,7 +80,7 @@ impl Topology {
     }
 
     /// Drains and forgets the nodes whose last shard has gone. The leader delays the latter: see [`Topology::forgets_early`].
-    pub(in crate::meta) fn end_removals(&self) -> Vec<MetaChange> {
+    pub(crate) fn end_removals(&self) -> Vec<MetaChange> {
         let mut changes = Vec::new();
         for node in self.leaving_without_shards() {
             let undrained = self.nodes.get(&node).filter(|entry| !entry.draining);

@@ -3,11 +3,10 @@
 use std::collections::BTreeSet;
 
 use super::{NodeEntry, Placement, Topology};
-use crate::incarnation::Incarnation;
-use crate::meta::{EndReason, MetaChange, MetaRefusal, UnixSeconds};
+use crate::{EndReason, Incarnation, MetaChange, MetaRefusal, UnixSeconds};
 
 impl Topology {
-    pub(in crate::meta) fn end(&self, incarnation: Incarnation, why: EndReason) -> Vec<MetaChange> {
+    pub(crate) fn end(&self, incarnation: Incarnation, why: EndReason) -> Vec<MetaChange> {
         let drained = why == EndReason::Drained;
         match self.nodes.get(&incarnation.node) {
             // Meta may have wrongly declared the node dead. Such a node still runs and can report a finished drain. So update
@@ -19,7 +18,7 @@ impl Topology {
         }
     }
 
-    pub(in crate::meta) fn drain(&self, node: u32) -> Result<Vec<MetaChange>, MetaRefusal> {
+    pub(crate) fn drain(&self, node: u32) -> Result<Vec<MetaChange>, MetaRefusal> {
         let entry = self.nodes.get(&node).ok_or(MetaRefusal::NoSuchNode(node))?;
         if entry.draining {
             return Ok(Vec::new());
@@ -30,7 +29,7 @@ impl Topology {
 
     /// Records that a shard's Raft group exists with these `voters`. Clears `maker`, which names the node that had to create the
     /// group. Ignores an empty `voters`, because the shard would be left without any node.
-    pub(in crate::meta) fn made(&self, shard: u16, voters: &[u32]) -> Vec<MetaChange> {
+    pub(crate) fn made(&self, shard: u16, voters: &[u32]) -> Vec<MetaChange> {
         let voters: Vec<u32> = voters.iter().copied().collect::<BTreeSet<u32>>().into_iter().collect();
         let Some(placement) = self.placements.get(&shard).filter(|placement| !voters.is_empty() && placement.voters != voters)
         else {
@@ -44,12 +43,12 @@ impl Topology {
         if another { Ok(()) } else { Err(MetaRefusal::LastNode(node)) }
     }
 
-    pub(in crate::meta) fn runs(&self, node: u32) -> bool {
+    pub(crate) fn runs(&self, node: u32) -> bool {
         self.nodes.get(&node).is_some_and(NodeEntry::runs)
     }
 
     /// Appends the consequences of `changes`. It places new shards, chooses meta's voters, and ends removals.
-    pub(in crate::meta) fn follow_up(&self, changes: &mut Vec<MetaChange>) {
+    pub(crate) fn follow_up(&self, changes: &mut Vec<MetaChange>) {
         let mut after = self.clone();
         changes.iter().for_each(|change| after.apply(change));
         let follows = after.place_new_shards().into_iter().chain(after.choose_meta_voters());
@@ -59,7 +58,7 @@ impl Topology {
         changes.extend(after.end_removals());
     }
 
-    pub(in crate::meta) fn backed_up(&self, time: UnixSeconds) -> Vec<MetaChange> {
+    pub(crate) fn backed_up(&self, time: UnixSeconds) -> Vec<MetaChange> {
         let is_news = time != self.head.last_backup;
         Vec::from_iter(is_news.then_some(MetaChange::BackedUp(time)))
     }

@@ -1,6 +1,6 @@
 //! Detects that a new node has replaced an old one at the same address, as happens when a node loses its disk.
 
-use crate::meta::{NodeEntry, NodeState, Topology};
+use crate::{NodeEntry, NodeState, Topology};
 
 impl Topology {
     /// Finds a node that a new node has replaced, so that meta can remove it. The old node must be down, and the new node must
@@ -26,8 +26,8 @@ impl Topology {
 #[cfg(test)]
 mod tests {
     use super::NodeEntry;
-    use crate::meta::tests::{ask, cluster_of, end};
-    use crate::meta::{MetaChange, MetaRequest};
+    use crate::tests::{ask, cluster_of, end};
+    use crate::{MetaChange, MetaRequest};
 
     #[test]
     fn a_node_succeeds_the_absent_one_whose_address_it_was_invited_to() {

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::placement::weight;
-use crate::meta::{Move, Topology, Zones};
+use crate::{Move, Topology, Zones};
 
 pub(super) struct Targets {
     pub zones: Zones,

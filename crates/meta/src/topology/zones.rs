@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::meta::{MetaChange, MetaRefusal, NodeEntry, Topology};
+use crate::{MetaChange, MetaRefusal, NodeEntry, Topology};
 
 /// With fewer zones, one of them has at least half of the voters of every group.
 pub const ZONES_MIN: usize = 3;
@@ -31,7 +31,7 @@ impl Zones {
     }
 
     /// Whether both nodes are in one zone.
-    pub(in crate::meta) fn are_together(&self, one: u32, other: u32) -> bool {
+    pub(crate) fn are_together(&self, one: u32, other: u32) -> bool {
         self.of.get(&one).is_some_and(|zone| self.of.get(&other) == Some(zone))
     }
 
@@ -73,7 +73,7 @@ impl Topology {
         Zones { of: of.collect(), is_partial }
     }
 
-    pub(in crate::meta) fn locate(&self, node: u32, location: &Location) -> Result<Vec<MetaChange>, MetaRefusal> {
+    pub(crate) fn locate(&self, node: u32, location: &Location) -> Result<Vec<MetaChange>, MetaRefusal> {
         let entry = self.nodes.get(&node).ok_or(MetaRefusal::NoSuchNode(node))?;
         if entry.location == *location {
             return Ok(Vec::new());

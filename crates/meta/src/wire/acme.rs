@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::proto;
-use crate::meta::{Acme, AcmeAccount, AcmeCertificate, AcmeFailure, AcmeKey, AcmeOrder, AcmeRateLimit, AcmeTarget, UnixSeconds};
+use crate::{Acme, AcmeAccount, AcmeCertificate, AcmeFailure, AcmeKey, AcmeOrder, AcmeRateLimit, AcmeTarget, UnixSeconds};
 
 pub(super) fn encode(acme: &Acme) -> proto::Acme {
     let acme = acme.clone();

@@ -3,8 +3,8 @@
 use conclave_xmpp::Timestamp;
 
 use super::proto;
-use crate::meta::{ActorKind, AuditOutcome, AuditRow, InvitationId, MetaChange};
-use crate::wire::{Decoded, Undecodable};
+use crate::wire::Decoded;
+use crate::{ActorKind, AuditOutcome, AuditRow, InvitationId, MetaChange, Undecodable};
 
 pub(super) fn encode_row(row: &AuditRow) -> proto::AuditRow {
     let AuditRow { nonce, time, node, kind, actor, action, arguments, outcome } = row.clone();

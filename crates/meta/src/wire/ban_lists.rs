@@ -3,8 +3,8 @@
 use conclave_muc::ban_lists::BanHash;
 
 use super::proto;
-use crate::meta::BanListEdit;
-use crate::wire::{Decoded, Undecodable};
+use crate::wire::Decoded;
+use crate::{BanListEdit, Undecodable};
 
 pub(super) fn encode(edit: &BanListEdit) -> proto::BanListEdit {
     let BanListEdit { list, revision, added, removed } = edit;

@@ -3,7 +3,7 @@
 use conclave_xmpp::{BareJid, Jid, Timestamp};
 
 use super::proto;
-use crate::meta::{Ban, UnixSeconds};
+use crate::{Ban, UnixSeconds};
 
 pub(super) fn encode(jid: &BareJid, ban: Option<&Ban>) -> proto::AddressBan {
     let ban = ban.cloned().map(|Ban { reason, actor, time }| proto::Ban { reason, actor, time: time.0 });

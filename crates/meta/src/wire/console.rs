@@ -5,8 +5,8 @@ use conclave_xmpp::BareJid;
 
 use super::logins::{decode_put, encode_put};
 use super::{decode_digest, proto, requests};
-use crate::meta::{CheckedLogin, ConsoleLogin, ConsoleRequest, LoginDigest, MetaChange, MetaRequest, UnixSeconds};
-use crate::wire::{Decoded, Undecodable};
+use crate::wire::Decoded;
+use crate::{CheckedLogin, ConsoleLogin, ConsoleRequest, LoginDigest, MetaChange, MetaRequest, Undecodable, UnixSeconds};
 
 pub(super) fn encode_request(request: &ConsoleRequest) -> proto::ConsoleRequest {
     use proto::console_request::Request as To;

@@ -4,11 +4,11 @@ use conclave_accounts::{Account, AccountChange, AccountRequest, FullName, Source
 use conclave_xmpp::{BareJid, Credentials, Timestamp};
 
 use super::{decode_digest, proto};
-use crate::meta::{
+use crate::wire::{Decoded, accounts};
+use crate::{
     AccountInvitation, AccountTrashAction, AccountTrashRequest, DeleteOptions, FirstLogin, InvitationDigest, InvitationKind,
-    InvitationUse, Issuer, Leaver, Lockout, OwnChange, UnixSeconds,
+    InvitationUse, Issuer, Leaver, Lockout, OwnChange, Undecodable, UnixSeconds,
 };
-use crate::wire::{Decoded, Undecodable, accounts};
 
 pub(super) fn encode_account(request: &AccountRequest) -> proto::request::Request {
     use proto::request::Request as To;

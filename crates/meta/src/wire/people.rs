@@ -5,8 +5,8 @@ use conclave_xmpp::{BareJid, Timestamp};
 
 use super::proto;
 use super::proto::subject::Source as Kind;
-use crate::meta::{AccountNotes, Binding, MetaChange, MetaRequest, Suspension, UnixSeconds, UsedName};
-use crate::wire::{Decoded, Undecodable};
+use crate::wire::Decoded;
+use crate::{AccountNotes, Binding, MetaChange, MetaRequest, Suspension, Undecodable, UnixSeconds, UsedName};
 
 pub(super) fn encode_used_name(name: &BareJid, used: Option<&UsedName>) -> proto::UsedName {
     let subjects = used.into_iter().flat_map(|used| &used.subjects);

@@ -5,8 +5,8 @@ use prost::encoding::{decode_key, decode_varint};
 
 use super::proto::change::Change;
 use super::{decode_change, encode_change};
-use crate::meta::MetaChange;
-use crate::wire::{Decoded, Undecodable};
+use crate::wire::Decoded;
+use crate::{MetaChange, Undecodable};
 
 /// One kind of record.
 pub struct Table {

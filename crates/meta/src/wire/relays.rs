@@ -3,8 +3,8 @@
 use conclave_xmpp::external_services::IceServer;
 
 use super::proto;
-use crate::meta::NodeRelays;
-use crate::wire::{Decoded, Undecodable};
+use crate::wire::Decoded;
+use crate::{NodeRelays, Undecodable};
 
 pub(super) fn encode(relays: &NodeRelays) -> proto::NodeRelays {
     let urls = relays.servers.iter().map(IceServer::to_string).collect();

@@ -8,12 +8,11 @@ use super::{
     acme, audit, ban_lists, bans, console, decode_api_token, decode_begin, decode_deletion, decode_service, encode_api_token,
     encode_begin, encode_deletion, encode_node, encode_service, logins, people, proto, relays, shard, teams,
 };
-use crate::incarnation::Incarnation;
-use crate::meta::{
-    EndReason, InvitationId, Location, MetaDone, MetaRefusal, MetaRequest, Move, NewNode, NodeEntry, TeamRefusal, TeamRequest,
-    UnixSeconds,
+use crate::wire::Decoded;
+use crate::{
+    EndReason, Incarnation, InvitationId, Location, MetaDone, MetaRefusal, MetaRequest, Move, NewNode, NodeEntry, TeamRefusal,
+    TeamRequest, Undecodable, UnixSeconds,
 };
-use crate::wire::{Decoded, Undecodable};
 
 /// Encodes a request, which a node sends to the leader of meta.
 pub fn encode_request(request: &MetaRequest) -> Vec<u8> {

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use conclave_xmpp::{BareJid, Nick, Timestamp};
 
 use super::proto;
-use crate::meta::{FullName, LostRoom, NameRecord, Renames, Team, TeamChange, TeamEdit, TeamId, TeamRequest, TrashedTeam};
-use crate::wire::{Decoded, Undecodable};
+use crate::wire::Decoded;
+use crate::{FullName, LostRoom, NameRecord, Renames, Team, TeamChange, TeamEdit, TeamId, TeamRequest, TrashedTeam, Undecodable};
 
 pub(super) fn encode_change(change: &TeamChange) -> proto::change::Change {
     use proto::change::Change as To;

@@ -1,7 +1,7 @@
 //! Sends the requests about console admins to meta's leader.
 
 use conclave_accounts::AccountRequest;
-use conclave_cluster::meta::{Actor, CheckedLogin, ConsoleRequest};
+use conclave_meta::{Actor, CheckedLogin, ConsoleRequest};
 use conclave_xmpp::BareJid;
 
 use super::{AccountError, AccountStore};

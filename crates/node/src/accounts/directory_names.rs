@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::meta::{FullName, TeamRequest};
+use conclave_meta::{FullName, TeamRequest};
 use conclave_xmpp::BareJid;
 use tokio::sync::mpsc;
 use tokio::time::sleep;

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::meta::{FirstLogin, MetaRequest};
+use conclave_meta::{FirstLogin, MetaRequest};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use conclave_cluster::meta::{
+use conclave_meta::{
     AccountInvitation, Actor, ApiToken, FullName, InvitationId, InvitationKind, InvitationUse, Issuer, MetaRequest,
     PendingInvitation, TeamId,
 };

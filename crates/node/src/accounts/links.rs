@@ -1,6 +1,6 @@
 //! The links of an invitation or a reset: one for XMPP clients, and one for browsers.
 
-use conclave_cluster::meta::{AccountInvitation, Meta};
+use conclave_meta::{AccountInvitation, Meta};
 use conclave_xmpp::BareJid;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use qrcodegen::{QrCode, QrCodeEcc};

@@ -1,7 +1,7 @@
 //! Takes a lockout to meta, which has the rules.
 
 use conclave_accounts::{Account, AccountRefusal};
-use conclave_cluster::meta::{Actor, ApiToken, Leaver, Lockout, MetaRequest};
+use conclave_meta::{Actor, ApiToken, Leaver, Lockout, MetaRequest};
 use conclave_xmpp::BareJid;
 use tracing::info;
 

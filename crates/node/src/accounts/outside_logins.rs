@@ -4,8 +4,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use conclave_accounts::{Account, AccountRefusal, Source};
-use conclave_cluster::meta::{FirstLogin, Meta, MetaRefusal, MetaRequest, UnixSeconds};
 use conclave_logins::{Claim, Directory, Issuer, Sources, is_jwt};
+use conclave_meta::{FirstLogin, Meta, MetaRefusal, MetaRequest, UnixSeconds};
 use conclave_xmpp::{BareJid, Feature};
 use tracing::{debug, info, warn};
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-use conclave_cluster::meta::ServiceSettings;
 use conclave_config::Settings;
+use conclave_meta::ServiceSettings;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use conclave_accounts::Source;
-use conclave_cluster::meta::{FullName, Meta, TeamId, TeamRequest};
+use conclave_meta::{FullName, Meta, TeamId, TeamRequest};
 use conclave_xmpp::BareJid;
 use tracing::warn;
 

@@ -1,4 +1,4 @@
-use conclave_cluster::meta::Actor;
+use conclave_meta::Actor;
 use conclave_xmpp::BareJid;
 
 use super::AccountStore;

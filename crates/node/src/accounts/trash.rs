@@ -1,7 +1,7 @@
 //! Deletes accounts, and takes them out of the trash again. Meta has the rules.
 
 use conclave_accounts::{AccountRefusal, AccountRequest};
-use conclave_cluster::meta::{AccountTrashAction, AccountTrashRequest, Actor, ConsoleRequest, DeleteOptions, MetaRequest};
+use conclave_meta::{AccountTrashAction, AccountTrashRequest, Actor, ConsoleRequest, DeleteOptions, MetaRequest};
 use conclave_xmpp::{BareJid, Feature, Timestamp};
 use tracing::info;
 

@@ -6,7 +6,7 @@ mod text;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::meta::{Actor, ActorKind, AuditOutcome, AuditRow, MetaRequest};
+use conclave_meta::{Actor, ActorKind, AuditOutcome, AuditRow, MetaRequest};
 use conclave_xmpp::Feature;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use conclave_cluster::meta::Meta;
+use conclave_meta::Meta;
 use conclave_raft::{Group, Leader, NodeId, ReplicaStatus};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -173,7 +173,7 @@ fn draining(meta: &Meta) -> Vec<NodeId> {
 mod tests {
     use std::cell::Cell;
 
-    use conclave_cluster::meta::{MetaChange, NodeEntry, NodeState, Placement};
+    use conclave_meta::{MetaChange, NodeEntry, NodeState, Placement};
 
     use super::*;
 

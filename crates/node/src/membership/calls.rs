@@ -2,9 +2,7 @@
 
 use std::sync::{Arc, OnceLock, Weak};
 
-use conclave_cluster::Incarnation;
-use conclave_cluster::meta::MetaRequest;
-use conclave_cluster::wire::meta as codec;
+use conclave_meta::{Incarnation, MetaRequest, wire as codec};
 use conclave_raft::{Caller, GroupId};
 use tonic::{Request, Response, Status};
 

@@ -4,8 +4,7 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-use conclave_cluster::meta::{FEATURE_LEVEL_MIN, MetaChange, MetaDone, MetaRefusal, MetaRequest};
-use conclave_cluster::wire::meta as codec;
+use conclave_meta::{FEATURE_LEVEL_MIN, MetaChange, MetaDone, MetaRefusal, MetaRequest, wire as codec};
 use conclave_raft::{GroupRefusal, Leader, Leadership, NodeId, NotCommitted};
 use tokio::time::timeout;
 use tracing::info;

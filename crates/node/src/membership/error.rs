@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use conclave_cluster::meta::MetaRefusal;
 use conclave_config::Need;
+use conclave_meta::MetaRefusal;
 
 use super::join::SecretError;
 

@@ -9,7 +9,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::meta::Acquaintance;
+use conclave_meta::Acquaintance;
 use conclave_raft::{PeerState, PeerStatus};
 use tokio::time::sleep;
 use tracing::info;

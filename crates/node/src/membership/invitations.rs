@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::meta::{MetaRequest, OpenInvitations};
+use conclave_meta::{MetaRequest, OpenInvitations};
 use conclave_raft::Leader;
 use tracing::{debug, info};
 

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::meta::membership::{GroupView, Leaving, MembershipStep};
-use conclave_cluster::meta::{Meta, MetaRequest, Move, Placement};
-use conclave_cluster::wholeness::LAG_MAX;
+use conclave_meta::membership::{GroupView, Leaving, MembershipStep};
+use conclave_meta::wholeness::LAG_MAX;
+use conclave_meta::{Meta, MetaRequest, Move, Placement};
 use conclave_raft::{Group, GroupRefusal, Leader, NotCommitted, ReplicaStatus};
 use tokio::time::sleep_until;
 use tracing::{debug, info, warn};

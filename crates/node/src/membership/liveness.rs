@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::Incarnation;
-use conclave_cluster::meta::{DeathCause, EndReason, LivenessLimits, Meta, MetaRequest};
+use conclave_meta::{DeathCause, EndReason, Incarnation, LivenessLimits, Meta, MetaRequest};
 use conclave_raft::{Leader, NodeId, PeerState};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout_at};

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use conclave_cluster::meta::{Meta, StoredMeta};
-use conclave_cluster::wire::meta as codec;
+use conclave_meta::{Meta, StoredMeta, wire as codec};
 use conclave_raft::{Applied, Pair, Step};
 use tokio::sync::watch;
 

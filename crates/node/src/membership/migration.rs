@@ -7,7 +7,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use conclave_cluster::meta::{FEATURE_LEVEL_MIN, Meta, MetaRefusal, MetaRequest};
+use conclave_meta::{FEATURE_LEVEL_MIN, Meta, MetaRefusal, MetaRequest};
 use conclave_raft::{OlderPeers, Stopped, Versions};
 use tracing::warn;
 

@@ -54,8 +54,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
 
-use conclave_cluster::Incarnation;
-use conclave_cluster::meta::{EndReason, Liveness, Meta, MetaDone, MetaRequest, StopWishes};
+use conclave_meta::{EndReason, Incarnation, Liveness, Meta, MetaDone, MetaRequest, StopWishes};
 use conclave_raft::{Applied, Group, GroupId, Leadership, NodeId, RaftNode};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;

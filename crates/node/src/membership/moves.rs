@@ -1,11 +1,11 @@
 //! Plans the moves of replicas. While this node leads meta, it also marks absent nodes and begins the moves. The rules are in
-//! `cluster/src/meta/`.
+//! `meta/src/`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::meta::{
+use conclave_meta::{
     AbsenceTimers, MetaRequest, MovePlan, MoveReason, MoveRetries, NodeCapacity, Obstacle, PlannedMove, Topology,
 };
 use conclave_raft::Leader;

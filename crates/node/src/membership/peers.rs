@@ -60,7 +60,7 @@ pub(super) async fn follow(inner: Arc<Inner>) {
     }
 }
 
-pub(super) fn addresses(meta: &conclave_cluster::meta::Meta) -> BTreeMap<u32, String> {
+pub(super) fn addresses(meta: &conclave_meta::Meta) -> BTreeMap<u32, String> {
     meta.topology().nodes().iter().map(|(node, entry)| (*node, entry.peer.clone())).collect()
 }
 

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::Incarnation;
-use conclave_cluster::meta::{FEATURE_LEVEL, Meta, MetaDone, MetaRefusal, MetaRequest, SITE_ONLY_ROOMS};
+use conclave_meta::{FEATURE_LEVEL, Incarnation, Meta, MetaDone, MetaRefusal, MetaRequest, SITE_ONLY_ROOMS};
 use conclave_raft::PeerState;
 use tracing::{info, warn};
 

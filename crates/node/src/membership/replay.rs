@@ -1,7 +1,6 @@
 //! Rebuilds the meta of a stopped node from its last checkpoint and the entries after it.
 
-use conclave_cluster::meta::Meta;
-use conclave_cluster::wire::meta as meta_log;
+use conclave_meta::{Meta, wire as meta_log};
 use conclave_raft::{GroupId, Stopped};
 
 /// A replica's state with all its entries applied.

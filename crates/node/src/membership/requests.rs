@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use conclave_cluster::meta::{MetaDone, MetaRequest};
-use conclave_cluster::wire::meta as codec;
+use conclave_meta::{MetaDone, MetaRequest, wire as codec};
 use conclave_raft::{Leader, NodeId};
 use tokio::time::{Instant, sleep, timeout_at};
 

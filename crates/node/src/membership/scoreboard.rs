@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Mutex;
 
-use conclave_cluster::scores::{ScoreVerdict, Scores};
+use conclave_meta::scores::{ScoreVerdict, Scores};
 use tokio::sync::watch;
 
 use super::Cluster;

@@ -4,8 +4,8 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use conclave_cluster::meta::{Location, SITE_ONLY_ROOMS, ServiceSettings};
 use conclave_config::{Addresses, Entering, Member, Settings, check_service_setting};
+use conclave_meta::{Location, SITE_ONLY_ROOMS, ServiceSettings};
 
 use super::{ClusterError, identity};
 

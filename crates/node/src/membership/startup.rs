@@ -5,8 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use conclave_accounts::Secret;
-use conclave_cluster::Incarnation;
-use conclave_cluster::meta::{Authority, Liveness, MetaRequest, NewNode, Newcomer};
+use conclave_meta::{Authority, Incarnation, Liveness, MetaRequest, NewNode, Newcomer};
 use conclave_raft::{Applied, Sizes};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;

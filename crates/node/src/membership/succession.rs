@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::meta::MetaRequest;
+use conclave_meta::MetaRequest;
 use tracing::{debug, info};
 
 use super::Inner;

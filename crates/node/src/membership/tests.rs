@@ -8,7 +8,7 @@ mod removals;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use conclave_cluster::meta::{EndReason, FEATURE_LEVEL, MetaRequest};
+use conclave_meta::{EndReason, FEATURE_LEVEL, MetaRequest};
 use conclave_raft::Leader;
 
 use super::leader_duties::reached;
@@ -59,7 +59,7 @@ async fn three_nodes_share_the_work_and_outlive_the_leader_of_meta() {
     let dead = cluster.leader_of_meta().await;
     let number = cluster.node(dead).me().borrow().number;
     cluster.kill(dead).await;
-    let incarnation = conclave_cluster::Incarnation { node: dead, number };
+    let incarnation = conclave_meta::Incarnation { node: dead, number };
     cluster.everywhere(|meta| !meta.topology().is_current(incarnation)).await;
     cluster.start(dead).await;
     assert!(cluster.node(dead).me().borrow().number > number);

@@ -5,7 +5,7 @@ use crate::tasks;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::meta::Meta;
+use conclave_meta::Meta;
 use tokio::sync::watch;
 use tokio::time::sleep;
 

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use conclave_accounts::doubts::Doubts;
 use conclave_accounts::{Account, Source};
-use conclave_cluster::meta::{Actor, AuditOutcome, Binding, Meta, MetaRequest, TeamId};
 use conclave_logins::{Directory, Presence, Round, Sought};
+use conclave_meta::{Actor, AuditOutcome, Binding, Meta, MetaRequest, TeamId};
 use conclave_xmpp::{BareJid, Feature};
 use tokio::time::{Instant, sleep};
 use tracing::{debug, info, warn};

@@ -3,6 +3,7 @@
 use conclave_accounts::planted as accounts;
 use conclave_cluster::planted as cluster;
 use conclave_logins::planted as logins;
+use conclave_meta::planted as meta;
 use conclave_muc::planted as muc;
 use conclave_raft::planted as raft;
 use conclave_segments::planted as segments;
@@ -22,6 +23,7 @@ pub fn names() -> Vec<&'static str> {
         .chain(accounts::names())
         .chain(cluster::names())
         .chain(logins::names())
+        .chain(meta::names())
         .chain(muc::names())
         .chain(raft::names())
         .chain(segments::names())
@@ -39,6 +41,7 @@ pub fn plant(name: &str) -> Result<(), NoSuchBug> {
         accounts::plant(name),
         cluster::plant(name),
         logins::plant(name),
+        meta::plant(name),
         muc::plant(name),
         raft::plant(name),
         segments::plant(name),

@@ -7,14 +7,14 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use conclave_cluster::ShardMap;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::Request;
 use conclave_cluster::edge::Bounce;
 use conclave_cluster::edge::driver::{EdgeDriver, EdgeDriverOutput, NewHome};
-use conclave_cluster::meta::Meta;
-use conclave_cluster::scores::ScoreVerdict;
 use conclave_cluster::wire::delivery::{Subscribe, ToEdge, ToHome};
-use conclave_cluster::{Incarnation, ShardMap};
+use conclave_meta::scores::ScoreVerdict;
+use conclave_meta::{Incarnation, Meta};
 use conclave_raft::{Leader, LeaderWatch, RaftNode};
 use futures_util::StreamExt as _;
 use futures_util::stream::{BoxStream, unfold};

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use conclave_cluster::home::HomeSettings;
-use conclave_cluster::meta::{Meta, OfferedRelays, ServiceSettings};
+use conclave_meta::{Meta, OfferedRelays, ServiceSettings};
 use conclave_muc::ban_lists::BanLists;
 use conclave_muc::{BackendSettings, Budgets, ClockGaps, EntryRules, OwnDomains, Service};
 use conclave_xmpp::BareJid;

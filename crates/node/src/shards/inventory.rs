@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::wholeness::{GroupReplicas, ReplicaReport, Wholeness};
+use conclave_meta::wholeness::{GroupReplicas, ReplicaReport, Wholeness};
 use conclave_raft::{NodeId, RaftNode};
 use futures_util::future::join_all;
 use tonic::{Request, Response, Status};

@@ -15,14 +15,14 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::Bounce;
 use conclave_cluster::erasure::{Cutoffs, Erasable};
 use conclave_cluster::home::{Counting, Directory, JobResult};
-use conclave_cluster::meta::{Meta, last_change};
 use conclave_cluster::replica::driver::{self, Moment, ReplicaDriver};
+use conclave_cluster::shard::restore::last_change;
 use conclave_cluster::wire::delivery::ToHome;
+use conclave_meta::{Incarnation, Meta};
 use conclave_raft::{Applied, Group, Leader, Leadership, RaftNode, Step};
 use conclave_xmpp::BareJid;
 use futures_util::future::OptionFuture;

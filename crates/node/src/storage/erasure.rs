@@ -11,9 +11,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use conclave_accounts::files::expired_until;
-use conclave_cluster::erasure::{Cutoffs, Hold, HoldCause, Limit, TrashCalendar, UndoWindow};
-use conclave_cluster::meta::{Meta, ServiceSettings};
+use conclave_cluster::erasure::{Cutoffs, Hold, HoldCause, TrashCalendar, UndoWindow};
 use conclave_config::Settings;
+use conclave_meta::{Limit, Meta, ServiceSettings};
 use conclave_muc::{ClockGaps, ClockTime, Service};
 use conclave_raft::directory::{DEFAULT_MODE, Durability, replace_file};
 use conclave_xmpp::Timestamp;

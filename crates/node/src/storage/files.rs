@@ -27,9 +27,9 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use conclave_accounts::files::{CopyFate, FileId, FileRecord, FileRecords, FileStage, LogPosition};
-use conclave_cluster::meta::Meta;
 use conclave_config::{FILES_S3_DELETES, Need, Settings};
 use conclave_files::{Blob, Bucket, BucketSettings, Space, Store};
+use conclave_meta::Meta;
 use conclave_raft::directory::Volume;
 use conclave_raft::fatal::explained;
 use tokio::sync::Semaphore;

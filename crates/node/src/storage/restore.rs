@@ -10,12 +10,10 @@ use std::os::unix::fs::{FileTypeExt as _, MetadataExt, chown};
 use std::path::{Path, PathBuf};
 
 use conclave_archive::Archive;
-use conclave_cluster::meta::{
-    Acme, Authority as SignedBy, Meta, MetaChange, MetaRefusal, NamesInShards, NewCluster, Reconciled, UnixSeconds,
-    as_recoverable, node_in, with_archive,
-};
+use conclave_cluster::shard::restore::{NameScan, as_recoverable, node_in, with_archive};
 use conclave_config::FILES_S3_DELETES;
 use conclave_files::restore_piece;
+use conclave_meta::{Acme, Authority as SignedBy, Meta, MetaChange, MetaRefusal, NewCluster, Reconciled, UnixSeconds};
 use conclave_raft::{GroupId, OpenError, Pair, Restoring};
 use conclave_xmpp::sasl::{Decoy, ITERATIONS_DEFAULT};
 
@@ -122,7 +120,7 @@ fn fill(
     extras: &Extras,
 ) -> Result<Restored, RestoreError> {
     let (mut contents, mut last_node, mut meta) = (Contents::default(), 0, None);
-    let mut names = NamesInShards::default();
+    let mut scan = NameScan::default();
     let mut archive = None;
     while let Some(section) = reader.next_section()? {
         let GroupHeader { group, index } = match section {
@@ -146,7 +144,7 @@ fn fill(
             contents.count(group, &key, &value);
             if let Some(shard) = shard {
                 last_node = last_node.max(node_in(&key, &value).map_err(|cause| unreadable(group, &cause))?);
-                names.note(shard, &key, &value).map_err(|cause| unreadable(group, &cause))?;
+                scan.note(shard, &key, &value).map_err(|cause| unreadable(group, &cause))?;
                 value = with_archive(&key, &value, upto).map_err(|cause| unreadable(group, &cause))?.into();
                 value = as_recoverable(&key, &value).map_err(|cause| unreadable(group, &cause))?.into();
             }
@@ -164,7 +162,8 @@ fn fill(
         meta.apply(&change);
     }
 
-    let reconciled = meta.reconcile(&names, head.salvaged, &Decoy { secret: seed::fresh(), iterations: ITERATIONS_DEFAULT });
+    let reconciled =
+        meta.reconcile(scan.names(), head.salvaged, &Decoy { secret: seed::fresh(), iterations: ITERATIONS_DEFAULT });
 
     if let Some(acme) = &extras.acme {
         meta.apply(&MetaChange::Acme(acme.clone().into()));

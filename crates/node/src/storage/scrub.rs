@@ -15,7 +15,7 @@ mod weekly;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 
-use conclave_cluster::meta::NodeEntry;
+use conclave_meta::NodeEntry;
 use conclave_raft::NodeId;
 use conclave_xmpp::Timestamp;
 use tokio::sync::{Semaphore, watch};

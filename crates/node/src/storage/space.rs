@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::meta::Meta;
+use conclave_meta::Meta;
 use conclave_raft::SnapshotShortage;
 use conclave_raft::directory::Volume;
 use tokio::sync::watch;

@@ -2,9 +2,7 @@
 
 use std::time::SystemTime;
 
-use conclave_cluster::meta::{
-    AcmeCause, AcmeCertificate, AcmeFailedOrder, AcmeKey, AcmeNames, AcmeOrder, AcmeTarget, UnixSeconds,
-};
+use conclave_meta::{AcmeCause, AcmeCertificate, AcmeFailedOrder, AcmeKey, AcmeNames, AcmeOrder, AcmeTarget, UnixSeconds};
 use conclave_node::membership::MetaError;
 use conclave_node::ticks;
 use conclave_streams::tls::Tls;

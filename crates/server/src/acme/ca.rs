@@ -4,9 +4,9 @@ use std::pin::Pin;
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
-use conclave_cluster::meta::{AcmeAccount, AcmeCause, AcmeCertificate, AcmeKey};
 use conclave_config::Settings;
 use conclave_logins::{client_tls, explain_http, http_client, read_body, retry_after, secure_url};
+use conclave_meta::{AcmeAccount, AcmeCause, AcmeCertificate, AcmeKey};
 use http_body_util::{BodyExt, Full};
 use hyper::{Request, Response, StatusCode};
 use instant_acme::{Account, BodyWrapper, BytesResponse, CertificateIdentifier, HttpClient, NewAccount, RetryPolicy};

@@ -3,7 +3,7 @@
 use std::panic::AssertUnwindSafe;
 use std::time::{Duration, Instant};
 
-use conclave_cluster::meta::AcmeCause;
+use conclave_meta::AcmeCause;
 use conclave_node::membership::MetaError;
 use futures_util::FutureExt;
 use instant_acme::Problem;

@@ -3,7 +3,7 @@
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
-use conclave_cluster::meta::{AcmeNames, UnixSeconds};
+use conclave_meta::{AcmeNames, UnixSeconds};
 use conclave_node::membership::MetaError;
 use conclave_node::{Node, ticks};
 use conclave_raft::Leader;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use conclave_accounts::features::announcement::Announcement;
-use conclave_cluster::meta::Meta;
+use conclave_meta::Meta;
 use conclave_node::{Node, ticks};
 use conclave_xmpp::BareJid;
 use conclave_xmpp::parser::is_char;

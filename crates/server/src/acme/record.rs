@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_cluster::meta::{Acme, MetaRequest};
+use conclave_meta::{Acme, MetaRequest};
 use conclave_node::membership::{Cluster, MetaError};
 
 pub(crate) struct Record<'a> {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use conclave_cluster::meta::AcmeCause;
+use conclave_meta::AcmeCause;
 use instant_acme::{AuthorizationStatus, ChallengeStatus, ChallengeType, Order, OrderStatus};
 
 use super::ca::POLLING;

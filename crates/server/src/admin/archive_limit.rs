@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use conclave_cluster::erasure::Limit;
+use conclave_meta::Limit;
 use conclave_node::storage::space::DiskUsage;
 use conclave_node::telemetry::alarms::Alarm;
 use conclave_node::telemetry::logging::escaped;

@@ -9,7 +9,7 @@ pub(crate) mod alarm;
 use std::io::{self, Write};
 use std::time::Duration;
 
-use conclave_cluster::meta::{MetaRequest, UnixSeconds};
+use conclave_meta::{MetaRequest, UnixSeconds};
 use conclave_node::Node;
 use conclave_node::sessions::envelopes;
 use conclave_node::storage::backup::{self, Collected, Destination, KEEPALIVE_INTERVAL};

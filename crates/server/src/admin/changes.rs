@@ -1,6 +1,6 @@
 //! Writes the audit trail's rows for the admin socket, the HTTP API and the console.
 
-use conclave_cluster::meta::{Actor, AuditOutcome, InvitationId};
+use conclave_meta::{Actor, AuditOutcome, InvitationId};
 use conclave_node::membership::AuditText;
 use conclave_node::{Node, ticks};
 

@@ -21,7 +21,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::http::api::schema::Health;
-pub use conclave_cluster::survival::LAG_OF_EMPTY_MIN;
+pub use conclave_meta::survival::LAG_OF_EMPTY_MIN;
 pub use gray::ScoreFigures;
 pub use moves::{AwaitedMoves, MoveLine};
 pub use replicas::NodeProgress;
@@ -290,7 +290,7 @@ impl NodeLine {
             node,
             stands,
             version: "0.1.0".to_owned(),
-            feature_level: conclave_cluster::meta::FEATURE_LEVEL_MIN,
+            feature_level: conclave_meta::FEATURE_LEVEL_MIN,
             incarnation: 1,
             peer: format!("10.0.0.{node}:7400"),
             clients_at: vec![format!("10.0.0.{node}:5222")],
@@ -313,7 +313,7 @@ impl ClusterStatus {
         let nodes: Vec<NodeLine> = (1..).zip(stands).map(|(node, stands)| NodeLine::for_tests(node, *stands)).collect();
         let voters: Vec<u32> = nodes.iter().map(|line| line.node).collect();
         let groups = [None, Some(0)].map(|shard| GroupLine::for_tests(shard, Some(1), &voters, &[])).to_vec();
-        ClusterStatus::new("c".to_owned(), 1, conclave_cluster::meta::FEATURE_LEVEL_MIN, nodes, groups)
+        ClusterStatus::new("c".to_owned(), 1, conclave_meta::FEATURE_LEVEL_MIN, nodes, groups)
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use conclave_cluster::meta::{Meta, MetaRequest, NodeCapacity, NodeEntry, NodeState};
+use conclave_meta::{Meta, MetaRequest, NodeCapacity, NodeEntry, NodeState};
 use conclave_node::membership::Cluster;
 use conclave_node::membership::moves::{self, Capacities};
 use conclave_node::shards::inventory::{Inventories, NodeInventory};

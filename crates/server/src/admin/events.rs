@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Instant;
 
-use conclave_cluster::meta::NodeEntry;
+use conclave_meta::NodeEntry;
 use conclave_node::telemetry::about::EVENTS_MAX;
 use conclave_node::{Node, ticks};
 use serde::{Deserialize, Serialize};

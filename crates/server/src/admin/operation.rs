@@ -1,6 +1,6 @@
 //! What an operation must say about itself, and what it works on. The admin socket and the HTTP API run the same operations.
 
-use conclave_cluster::meta::Actor;
+use conclave_meta::Actor;
 use conclave_node::Node;
 use tokio_util::sync::CancellationToken;
 

@@ -54,7 +54,7 @@ pub mod verify;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::meta::Meta;
+use conclave_meta::Meta;
 use conclave_node::Node;
 use conclave_xmpp::Timestamp;
 use tokio::time::timeout;

@@ -3,7 +3,7 @@
 use conclave_cluster::delivery::answer::{self, FoundRoom};
 use conclave_cluster::delivery::request::Search;
 use conclave_cluster::delivery::room_list::WhichRooms;
-use conclave_cluster::meta::FEATURE_LEVEL;
+use conclave_meta::FEATURE_LEVEL;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::Node;
 use conclave_xmpp::{BareJid, Condition, Element, Feature};

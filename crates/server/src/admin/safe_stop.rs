@@ -4,7 +4,7 @@
 
 use std::sync::atomic::Ordering;
 
-use conclave_cluster::meta::{MetaRefusal, MetaRequest};
+use conclave_meta::{MetaRefusal, MetaRequest};
 use conclave_node::Node;
 use conclave_node::membership::MetaError;
 use conclave_node::shards::probes::Probes;

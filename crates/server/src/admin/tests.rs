@@ -1,4 +1,4 @@
-use conclave_cluster::meta::Actor;
+use conclave_meta::Actor;
 use conclave_node::accounts::ACCOUNT_BYTES_MAX;
 use conclave_xmpp::BareJid;
 use expect_test::expect;

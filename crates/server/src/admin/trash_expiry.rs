@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::meta::{Actor, TeamRequest};
+use conclave_meta::{Actor, TeamRequest};
 use conclave_node::{Node, ticks};
 use conclave_raft::Leader;
 use conclave_xmpp::Timestamp;

@@ -1,7 +1,7 @@
 //! Raises the feature level, with the defaults that come with it.
 
-use conclave_cluster::meta::{Meta, MetaRequest, SITE_ONLY_ROOMS};
 use conclave_config::ErrorList;
+use conclave_meta::{Meta, MetaRequest, SITE_ONLY_ROOMS};
 use conclave_node::Node;
 use conclave_xmpp::{BareJid, Feature};
 

@@ -13,8 +13,8 @@ use std::io::{self, BufReader, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
-use conclave_cluster::meta::Meta;
 use conclave_config::Need;
+use conclave_meta::Meta;
 use conclave_node::storage::backup::Omissions;
 use conclave_node::storage::backup::{BackupReader, read_meta};
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use conclave_cluster::meta::{EndReason, MetaRequest};
+use conclave_meta::{EndReason, MetaRequest};
 use conclave_node::Node;
 use conclave_node::node::HAND_OVER_MAX;
 use tokio::time::sleep;

@@ -10,7 +10,7 @@ mod survival;
 
 use std::sync::Arc;
 
-use conclave_cluster::meta::NodeEntry;
+use conclave_meta::NodeEntry;
 use conclave_node::membership::Cluster;
 use conclave_node::shards::shard_task::{ReplicaFigures, Replicas};
 use conclave_node::telemetry::metrics::{Metrics, ShardFigures};

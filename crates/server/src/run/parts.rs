@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::Incarnation;
 use conclave_cluster::edge::Bounce;
-use conclave_cluster::meta::{Deletion, MetaRequest};
 use conclave_config::{Need, Settings};
+use conclave_meta::{Deletion, Incarnation, MetaRequest};
 use conclave_node::accounts::AccountStore;
 use conclave_node::listeners::forwarding::Forwarding;
 use conclave_node::membership::moves;

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use conclave_cluster::meta::{MetaRequest, NodeRelays};
+use conclave_meta::{MetaRequest, NodeRelays};
 use conclave_node::Node;
 use conclave_streams::peers::read_turn_secret;
 use conclave_xmpp::external_services::IceServer;

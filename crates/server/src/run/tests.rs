@@ -5,9 +5,8 @@ use std::ffi::OsString;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use conclave_cluster::meta::MetaRequest;
-use conclave_cluster::meta::{Actor, DeleteOptions};
 use conclave_config::SettingFlags;
+use conclave_meta::{Actor, DeleteOptions, MetaRequest};
 use conclave_node::sessions::session::handle::EndCause;
 use conclave_xmpp::BareJid;
 use expect_test::expect;

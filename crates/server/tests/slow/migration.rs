@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use conclave_cluster::meta::FEATURE_LEVEL;
+use conclave_meta::FEATURE_LEVEL;
 use conclave_testkit::fixtures::{files_in, unpack_all};
 use conclave_testkit::{CLUSTER_LIMIT, Serving, WITHOUT_TLS, in_own_network, within};
 use rustix::process::Signal;

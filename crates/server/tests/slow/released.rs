@@ -9,7 +9,7 @@ use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use conclave_cluster::meta::{FEATURE_LEVEL_MIN, Meta, UnixSeconds};
+use conclave_meta::{FEATURE_LEVEL_MIN, Meta, UnixSeconds};
 use conclave_node::storage::backup::BackupReader;
 use conclave_testkit::fixtures::{files_in, unpack_all};
 use conclave_testkit::loopback::own_address;

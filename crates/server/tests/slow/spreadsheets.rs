@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use conclave_cluster::meta::{ApiToken, InvitationId};
+use conclave_meta::{ApiToken, InvitationId};
 use conclave_testkit::{Execute, KillOnDrop, STEP_LIMIT, within};
 use serde_json::Value;
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use conclave_accounts::RemoteStanza;
 use conclave_cluster::gateway::ban_lists::Subscription;
-use conclave_cluster::meta::{BanListEdit, BanListSource, MetaRequest};
+use conclave_meta::{BanListEdit, BanListSource, MetaRequest};
 use conclave_node::locks::Locked;
 use conclave_node::telemetry::alarms::Alarm;
 use conclave_node::{seed, ticks};

@@ -1,7 +1,7 @@
 //! Which kind of remote serves a domain, by the current settings.
 
-use conclave_cluster::meta::ServiceSettings;
 use conclave_config::{AccountsAt, ServiceTerms, Settings};
+use conclave_meta::ServiceSettings;
 use conclave_xmpp::BareJid;
 use conclave_xmpp::access::DomainLists;
 use conclave_xmpp::component::Secrets;

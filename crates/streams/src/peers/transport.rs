@@ -4,8 +4,8 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
-use conclave_cluster::meta::{Meta, ServiceSettings};
 use conclave_config::Settings;
+use conclave_meta::{Meta, ServiceSettings};
 use conclave_node::Node;
 use conclave_node::listeners::forwarding::{Forwarded, Forwarding};
 use conclave_node::locks::Locked;

@@ -5,8 +5,8 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use conclave_cluster::meta::{Acme, Meta};
 use conclave_config::CertificateFiles;
+use conclave_meta::{Acme, Meta};
 use conclave_node::node::{CertificateCovers, LookAgain};
 use conclave_node::telemetry::alarms::Alarm;
 use conclave_node::telemetry::dependencies::Dependency;

@@ -89,7 +89,8 @@ fn later_window(file: &str, ms: u64) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use conclave_cluster::erasure::{Limit, UndoWindow};
+    use conclave_cluster::erasure::UndoWindow;
+    use conclave_meta::Limit;
     use conclave_muc::ClockGaps;
 
     use super::*;

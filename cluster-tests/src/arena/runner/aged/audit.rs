@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use conclave_cluster::meta::REPLICAS;
+use conclave_meta::REPLICAS;
 use conclave_xmpp::BareJid;
 
 use super::holdings::{Holdings, ShardHoldings};

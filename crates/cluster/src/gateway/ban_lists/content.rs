@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use conclave_meta::{BanListCopy, BanListEdit, BanListSource};
 use conclave_muc::ban_lists::BanHash;
-
-use crate::meta::{BanListCopy, BanListEdit, BanListSource};
 
 /// Enough for events that replace a full list between two fetches.
 const KNOWN_MAX: usize = 2 * BanListCopy::HASHES_MAX;

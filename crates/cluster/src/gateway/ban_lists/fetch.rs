@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use conclave_meta::BanListCopy;
 use conclave_muc::ban_lists::BanHash;
 use conclave_xmpp::{Condition, Element, Iq, IqKind, StanzaError, ns};
 
 use super::{overflow, parse_hash};
-use crate::meta::BanListCopy;
 
 /// With the usual payloads, a page stays well below the default of `stanza_bytes_max`.
 const PAGE_ITEMS: usize = 500;

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use conclave_accounts::{AccountData, AccountStep, SessionChange, SessionRequest};
+use conclave_meta::{Incarnation, OpenDeletions};
 use conclave_xmpp::{BareJid, Condition, Iq, IqKind, Message, MessageKind, Stanza, StanzaError};
 
 use super::Accounts;
@@ -13,8 +14,6 @@ use crate::home::answers::Asking;
 use crate::home::barrier::Unlogged;
 use crate::home::context::HomeContext;
 use crate::home::rooms::Rooms;
-use crate::incarnation::Incarnation;
-use crate::meta::OpenDeletions;
 use crate::planted::{self, Bug};
 
 /// The home reports to meta when it has removed a deleted account from the shard. A report can be lost, so the home repeats it at

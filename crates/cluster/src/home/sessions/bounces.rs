@@ -1,6 +1,7 @@
 //! When a node dies, the home bounces the one-to-one stanzas that the node may not have delivered. Groupchat messages need no
 //! bounce, because a returning client finds them in the room's history.
 
+use conclave_meta::Incarnation;
 use conclave_muc::{Audience, Effect, What, private_undelivered};
 use conclave_xmpp::{Attachment, Nick, Session};
 
@@ -10,7 +11,6 @@ use crate::edge::{Bounce, Undelivered};
 use crate::home::barrier::Unlogged;
 use crate::home::context::HomeContext;
 use crate::home::{HomeOutput, Notice};
-use crate::incarnation::Incarnation;
 use crate::shard::Shard;
 
 /// A new home does not know which frames a dead edge acknowledged to the previous home. So it treats the frames from the last

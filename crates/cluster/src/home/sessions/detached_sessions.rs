@@ -2,6 +2,7 @@
 //! the ring until the grace period ends, and then bounce.
 
 use conclave_accounts::{BoundSession, SessionChange};
+use conclave_meta::Incarnation;
 
 use super::Sessions;
 use super::bounces::UNCERTAIN_MS;
@@ -10,7 +11,6 @@ use crate::edge::{Bounce, Undelivered};
 use crate::home::accounts::Accounts;
 use crate::home::context::HomeContext;
 use crate::home::{HomeOutput, Notice};
-use crate::incarnation::Incarnation;
 use crate::planted::{self, Bug};
 
 /// A session in its grace period.

@@ -4,14 +4,13 @@
 use std::collections::BTreeSet;
 
 use conclave_accounts::SessionChange;
+use conclave_meta::{Incarnation, Lives};
 use conclave_muc::Room;
 use conclave_xmpp::{Attachment, BareJid};
 
 use super::Sessions;
 use crate::home::answers::Asking;
 use crate::home::context::HomeContext;
-use crate::incarnation::Incarnation;
-use crate::meta::lives::Lives;
 use crate::planted::{self, Bug};
 use crate::shard::entry::ShardChange;
 

@@ -2,6 +2,7 @@
 //! session's requests from the former node. So a resumption is safe even if the former node is alive, and need not wait for meta
 //! to declare that node dead.
 
+use conclave_meta::Incarnation;
 use conclave_muc::{Change, OwnDomains};
 use conclave_xmpp::Session;
 
@@ -13,7 +14,6 @@ use crate::home::answers::Asking;
 use crate::home::barrier::Unlogged;
 use crate::home::context::HomeContext;
 use crate::home::rooms::Rooms;
-use crate::incarnation::Incarnation;
 use crate::planted::{self, Bug};
 use crate::shard::entry::ShardChange;
 use crate::shard::repeats::Holder;

@@ -3,10 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
+use conclave_meta::TeamId;
 use conclave_muc::ClockTime;
 use conclave_xmpp::BareJid;
-
-use crate::meta::TeamId;
 
 /// The least time between two attempts at additions that had to wait, in milliseconds. Each attempt compares them again.
 const RETRY_MS: u64 = 500;

@@ -1,9 +1,8 @@
 //! The groups of one room.
 
+use conclave_meta::{Team, Teams};
 use conclave_muc::{Outcome, Refusal, Room, RoomTeams};
 use conclave_xmpp::BareJid;
-
-use crate::meta::{Team, Teams};
 
 /// Selects the groups that name this very room. A stranger may have created it at the address of a group's destroyed room.
 pub struct AttachedTeams<'a> {

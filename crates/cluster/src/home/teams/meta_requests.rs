@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use conclave_meta::{LostRoom, TeamRequest};
 use conclave_muc::{ClockTime, Room};
 use conclave_xmpp::BareJid;
 
 use crate::home::Directory;
 use crate::home::barrier::Unlogged;
 use crate::home::context::HomeContext;
-use crate::meta::{LostRoom, TeamRequest};
 use crate::shard::trash::TrashedRoom;
 
 /// A request can be lost, so the home repeats it after this many milliseconds, until its node's meta shows the result.

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use conclave_meta::{Team, Teams};
 use conclave_xmpp::BareJid;
 
 use super::agenda::{Agenda, Target};
 use crate::home::Directory;
-use crate::meta::{Team, Teams};
 
 /// How many changed groups a home reads at once. That covers the deletion of an account. A node that catches up can bring
 /// hundreds; the home then compares everything, which it can spread over many ticks.

@@ -1,5 +1,6 @@
 //! Tells a node how far the shard has followed the groups.
 
+use conclave_meta::Team;
 use conclave_muc::Affiliation;
 
 use super::Reconciliation;
@@ -8,7 +9,6 @@ use crate::delivery::answer::Verdict;
 use crate::delivery::teams::{REMAINING_MAX, RemainingAffiliation, TeamProgress, TeamQuery, Unfit};
 use crate::home::answers::Asking;
 use crate::home::context::HomeContext;
-use crate::meta::Team;
 
 impl Reconciliation {
     /// The answer waits behind the entries in flight, so all that it counts as finished is committed.

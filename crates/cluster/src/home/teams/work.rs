@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use conclave_accounts::features::teams::TeamGrants;
 use conclave_accounts::{AccountStep, SessionRequest};
+use conclave_meta::{Team, TeamId, Teams};
 use conclave_muc::steps::counted;
 use conclave_muc::{Context, MemberUpdate};
 use conclave_xmpp::{BareJid, Stanza};
@@ -18,7 +19,6 @@ use crate::delivery::request::{Request, RequestKind};
 use crate::delivery::teams::Unfit;
 use crate::home::Parts;
 use crate::home::context::HomeContext;
-use crate::meta::{Team, TeamId, Teams};
 use crate::unsaved::size;
 
 /// A batch ends after this many steps, and leaves the rest of the tick to talk. A group of 200 in one shard takes under 50 batches.

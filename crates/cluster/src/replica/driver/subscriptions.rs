@@ -1,9 +1,10 @@
 //! A replica accepts the subscriptions of edges, sends frames to those edges, and disconnects them.
 
+use conclave_meta::Incarnation;
+
 use super::{KnownLeader, Queued, ReplicaDriver, ReplicaDriverOutput};
 use crate::delivery::frame::Frame;
 use crate::delivery::{EncodedFrame, SharedFrame};
-use crate::incarnation::Incarnation;
 use crate::planted::{self, Bug};
 use crate::replica::Subscription;
 use crate::wire::delivery::{Subscribe, ToEdge};

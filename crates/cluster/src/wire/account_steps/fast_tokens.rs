@@ -1,11 +1,12 @@
 //! The slots of FAST tokens, and the requests about them.
 
 use conclave_accounts::fast::{TokenRequest, TokenSlot, TokenSlots};
+use conclave_meta::Undecodable;
 use conclave_xmpp::BareJid;
 use conclave_xmpp::sasl::TokenBinding;
 
 use super::proto;
-use crate::wire::{Decoded, Undecodable};
+use crate::wire::Decoded;
 
 pub(crate) fn encode(TokenSlots { current, new, version, meta_applied }: TokenSlots) -> proto::TokenSlots {
     let slot = |TokenSlot { nonce, binding, until }| proto::TokenSlot {

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use conclave_accounts::features::pending::{Fallback, Pending, PendingChange, Quota, Tracking, Unarchived};
+use conclave_meta::Undecodable;
 use conclave_xmpp::{Encoded, Jid, StanzaName, Timestamp};
 
 use super::proto::pending_change::Change;
 use super::proto::unarchived::Fallback as StoredFallback;
 use super::proto::{self, Nothing};
 use super::records::{decode_serial, encode_serial};
-use crate::wire::{Decoded, Undecodable};
+use crate::wire::Decoded;
 
 pub(super) fn encode(pending: &Pending) -> proto::Pending {
     let Pending { last, resent, is_newest, ref tracking } = *pending;

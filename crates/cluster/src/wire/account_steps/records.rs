@@ -11,12 +11,13 @@ use conclave_accounts::features::subscription::Subscription;
 use conclave_accounts::features::teams::{BookmarkOrigin, TeamMark};
 use conclave_accounts::features::wipes::WipeKey;
 use conclave_accounts::{DataChange, FullName, Serial};
+use conclave_meta::Undecodable;
 use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, Nick, StanzaName, Timestamp};
 
 use super::proto::record::Value;
 use super::proto::{Kind, Nothing};
 use super::{fast_tokens, imports, jids, pending, proto, texts, wipes};
-use crate::wire::{Decoded, Undecodable};
+use crate::wire::Decoded;
 
 /// The position of each value is its number in the stored format.
 const ACCESS: [Access; 4] = [Access::Whitelist, Access::Presence, Access::Open, Access::Roster];

@@ -1,12 +1,13 @@
 //! A whole roster as one record.
 
 use conclave_accounts::features::roster::Contact;
+use conclave_meta::Undecodable;
 use conclave_xmpp::BareJid;
 use prost::Message;
 
 use super::proto;
 use super::records::{decode_contact, encode_contact};
-use crate::wire::{Decoded, Undecodable, packed};
+use crate::wire::{Decoded, packed};
 
 pub(crate) struct StoredRoster {
     pub account: BareJid,

@@ -3,10 +3,11 @@
 use conclave_accounts::features::remote_rooms::{
     Cursor, HeldLine, OwnLine, Repair, RepairStep, RoomPassword, SeatAbroad, SeatChange, SeatStage,
 };
+use conclave_meta::Undecodable;
 use conclave_xmpp::{BareJid, Encoded, Jid, StanzaName, Timestamp};
 
 use super::{proto, views};
-use crate::wire::{Decoded, Undecodable};
+use crate::wire::Decoded;
 
 pub(super) fn encode(seat: &SeatAbroad) -> proto::SeatAbroad {
     let stage = match seat.stage {

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use conclave_accounts::features::remote_rooms::{KnownOccupant, OwnPresence, RoomView, SeatChange, ViewChange};
+use conclave_meta::Undecodable;
 use conclave_xmpp::{BareJid, Encoded, Jid, StanzaName};
 
 use super::proto::{self, view_change::Change};
-use crate::wire::{Decoded, Undecodable};
+use crate::wire::Decoded;
 
 pub(super) fn encode(view: &RoomView) -> proto::RoomView {
     proto::RoomView {

@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use conclave_accounts::features::import::messages::MovedMessage;
 use conclave_accounts::features::wipes::{DueWipe, Undelivered, WipeTarget};
+use conclave_meta::Undecodable;
 use conclave_xmpp::archive::AccountMessage;
 use conclave_xmpp::{BareJid, Timestamp};
 
 use super::proto::due_wipe::Target;
 use super::{imports, proto};
-use crate::wire::{Decoded, Undecodable};
+use crate::wire::Decoded;
 
 pub fn encode_mark(DueWipe { time, target }: &DueWipe) -> proto::DueWipe {
     let target = match target {

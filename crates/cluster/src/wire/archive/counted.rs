@@ -3,11 +3,12 @@
 
 use std::ops::Range;
 
+use conclave_meta::Undecodable;
 use conclave_xmpp::Timestamp;
 use conclave_xmpp::archive::{ArchiveRecord, ScannedMessage};
 use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 
-use crate::wire::{Decoded, Undecodable};
+use crate::wire::Decoded;
 
 /// The fields of `Kept` and `Sender` in `proto/archive.proto`.
 pub(super) const MESSAGE: u32 = 1;

@@ -6,6 +6,7 @@ use conclave_accounts::features::import::ImportRequest;
 use conclave_accounts::features::offline::Untaken;
 use conclave_accounts::features::pending::Taken;
 use conclave_accounts::features::push::{Notify, PhoneRooms, PushRequest, SparedSession};
+use conclave_meta::Undecodable;
 use conclave_xmpp::urgency::Urgency;
 use conclave_xmpp::{BareJid, FullJid, Iq, Jid, Message, Nick, Presence, Stanza};
 
@@ -13,7 +14,7 @@ use super::blocking::{decode_addresses, encode_addresses};
 use super::{Decoded, decode_shard, full_jid, proto, read_session, session, stanza};
 use crate::delivery::frame::Spliced;
 use crate::delivery::request::RequestKind;
-use crate::wire::{Undecodable, account_steps};
+use crate::wire::account_steps;
 
 pub(super) fn encode_stanza(account: &BareJid, sender: &FullJid, stanza: &Stanza) -> proto::ToAccount {
     let to = stanza.head().to.as_ref();

@@ -1,11 +1,11 @@
 //! The encoding of public room listings, and of queries for a page of them.
 
+use conclave_meta::Undecodable;
 use conclave_muc::{HiddenRooms, Listing, ListingDetails, RoomOrder, RoomPage, RoomQuery, WordPlaces};
 use conclave_xmpp::BareJid;
 use conclave_xmpp::result_set::{PageAnchor, PageRequest};
 
 use super::{Decoded, proto};
-use crate::wire::Undecodable;
 
 fn encode(listing: &Listing) -> proto::Listing {
     let room = proto::Listing { jid: listing.jid.to_string(), name: listing.name.clone(), ..proto::Listing::default() };

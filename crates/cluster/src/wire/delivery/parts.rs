@@ -1,13 +1,13 @@
 //! The encoding of the room events in a frame.
 
 use bytes::Bytes;
+use conclave_meta::Undecodable;
 use conclave_muc::{Audience, SeatChange};
 use conclave_xmpp::{Attachment, Encoded, Jid, Nick, StanzaName};
 
 use super::blocking::{decode_addresses, encode_addresses};
 use super::{Decoded, full_jid, name, proto, read_session, session};
 use crate::delivery::{RoomEvent, Views};
-use crate::wire::Undecodable;
 
 pub(super) fn encode_event(part: &RoomEvent) -> proto::Part {
     use proto::part::Part as To;

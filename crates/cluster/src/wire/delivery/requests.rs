@@ -2,6 +2,7 @@
 
 use conclave_accounts::features::remote_rooms::Gap;
 use conclave_accounts::{BindOptions, RemoteStanza, SessionRequest};
+use conclave_meta::Undecodable;
 use conclave_xmpp::{Attachment, BareJid, FullJid, Jid, Presence, PresenceKind, Session, Stanza, Timestamp};
 
 use super::{Decoded, accounts, decode_shard, full_jid, listings, message_imports, proto, read_session, session, stanza, teams};
@@ -9,7 +10,7 @@ use crate::delivery::request::{HitsRequest, Request, RequestKind, Resume, Search
 use crate::delivery::room_list::WhichRooms;
 use crate::wire::sessions::to_priority;
 use crate::wire::trash;
-use crate::wire::{Undecodable, account_steps, events, file_records};
+use crate::wire::{account_steps, events, file_records};
 
 pub(super) fn encode_request(request: &Request) -> proto::Request {
     use proto::request::Ask as To;

@@ -1,5 +1,6 @@
 //! Encodes the requests for pages of the feed, and their answers.
 
+use conclave_meta::Undecodable;
 use conclave_xmpp::Timestamp;
 use prost::Message;
 
@@ -7,7 +8,7 @@ use super::proto::item::Content;
 use super::proto::query::Start;
 use super::{decode_event, encode_event, proto};
 use crate::feed::{FeedContent, FeedItem, FeedQuery, FeedStart, ShardCursor, ShardPage};
-use crate::wire::{Decoded, Undecodable, archive};
+use crate::wire::{Decoded, archive};
 
 pub fn encode_query(query: &FeedQuery) -> Vec<u8> {
     let start = match query.start {

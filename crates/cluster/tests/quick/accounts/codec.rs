@@ -20,9 +20,9 @@ use conclave_accounts::features::teams::{BookmarkOrigin, TeamMark};
 use conclave_accounts::features::wipes::{DueWipe, Undelivered, WipeKey, WipeTarget};
 use conclave_accounts::files::{FileId, FileLink, LinkChange, MessageKey};
 use conclave_accounts::{AccountStep, Content, DataChange, Delivery, Envelope, FullName, Serial, SessionChange, SessionState};
-use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
 use conclave_cluster::wire::log::{decode, encode};
+use conclave_meta::FEATURE_LEVEL;
 use conclave_xmpp::archive::AccountMessage;
 use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, Nick, Session, StanzaName, StanzaWriter, Timestamp};
 

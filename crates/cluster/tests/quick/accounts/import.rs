@@ -5,7 +5,7 @@ use conclave_accounts::features::import::messages::{MessageBatch, MessageImport}
 use conclave_accounts::features::import::offline::OfflineMessages;
 use conclave_accounts::features::import::{AccountPlan, ImportRequest};
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_cluster::meta::FEATURE_LEVEL;
+use conclave_meta::FEATURE_LEVEL;
 use conclave_xmpp::{Timestamp, ns, stanza_text};
 
 use super::stanzas::{bodies, chat};

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use conclave_accounts::features::import::{AccountPlan, budget};
 use conclave_accounts::{AccountStep, DataChange};
-use conclave_cluster::meta::FEATURE_LEVEL;
+use conclave_meta::FEATURE_LEVEL;
 use conclave_xmpp::{Timestamp, ns};
 
 use super::world::account;

@@ -1,6 +1,6 @@
 //! Stanzas cross between shards once and in order, whichever home crashes.
 
-use conclave_cluster::Incarnation;
+use conclave_meta::Incarnation;
 
 use super::stanzas::*;
 use super::world::{Lane, World, account, after_each_step};

@@ -3,7 +3,7 @@
 use conclave_accounts::features::export::ExportPage;
 use conclave_accounts::features::import::AccountPlan;
 use conclave_accounts::{AccountData, AccountStep, Payloads};
-use conclave_cluster::meta::FEATURE_LEVEL;
+use conclave_meta::FEATURE_LEVEL;
 use conclave_xmpp::{Timestamp, ns, stanza_text};
 
 use super::stanzas::*;

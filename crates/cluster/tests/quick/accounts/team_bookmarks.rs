@@ -4,7 +4,7 @@ use conclave_accounts::Payloads;
 use conclave_accounts::features::export::ExportPage;
 use conclave_accounts::features::import::ImportRequest;
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_cluster::meta::TeamEdit;
+use conclave_meta::TeamEdit;
 use conclave_xmpp::{BareJid, ns};
 
 use super::stanzas::*;

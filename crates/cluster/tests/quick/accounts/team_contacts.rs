@@ -4,7 +4,7 @@ use conclave_accounts::features::export::ExportPage;
 use conclave_accounts::features::roster::Contact;
 use conclave_accounts::features::subscription::Subscription;
 use conclave_accounts::{AccountStep, DataChange};
-use conclave_cluster::meta::TeamEdit;
+use conclave_meta::TeamEdit;
 
 use super::stanzas::*;
 use super::world::{Lane, World, account, after_each_step};

@@ -7,9 +7,9 @@ use conclave_accounts::features::roster::Contact;
 use conclave_accounts::features::teams::{TeamGrants, TeamOutcome};
 use conclave_accounts::{AccountStep, BoundSessions, Circumstances, Content, DataChange, Decision, Envelope, FullName, Serial};
 use conclave_cluster::home::{Directory, ENTRY_BYTES_MAX};
-use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::shard::entry::ShardChange;
 use conclave_cluster::wire::log;
+use conclave_meta::FEATURE_LEVEL;
 use conclave_xmpp::{BareJid, Nick, Timestamp, ns};
 
 use super::world::{World, account};

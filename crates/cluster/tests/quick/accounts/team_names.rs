@@ -1,6 +1,6 @@
 //! The full names and nicks that a team gives (I37).
 
-use conclave_cluster::meta::TeamEdit;
+use conclave_meta::TeamEdit;
 use conclave_xmpp::{BareJid, ns};
 
 use super::stanzas::*;

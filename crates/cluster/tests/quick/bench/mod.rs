@@ -12,10 +12,10 @@ use conclave_cluster::delivery::answer::{Answer, Verdict};
 use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::feed::{self, EventsInMemory};
 use conclave_cluster::home::{Consulting, Counting, HomeOutput, HomeSettings, Job, JobResult, Notice};
-use conclave_cluster::meta::{Deletion, FEATURE_LEVEL, OpenDeletions};
 use conclave_cluster::shard::entry::ShardEntry;
 use conclave_cluster::wire::log::{decode, encode};
-use conclave_cluster::{Frame, Incarnation, Lives, Replica};
+use conclave_cluster::{Frame, Replica};
+use conclave_meta::{Deletion, FEATURE_LEVEL, Incarnation, Lives, OpenDeletions};
 use conclave_muc::archive::{self, ArchivedMessage, InMemory};
 use conclave_muc::{ClockTime, Context, Effect, Letter, Service, View};
 use conclave_xmpp::{BareJid, Element, FullJid, Session, Stanza, Timestamp, ns};
@@ -320,7 +320,12 @@ pub fn finds(_bug: &str, _symptom: &str, story: fn()) {
         story();
         #[cfg(debug_assertions)]
         {
-            let crates = [conclave_cluster::planted::plant, conclave_accounts::planted::plant, conclave_muc::planted::plant];
+            let crates = [
+                conclave_cluster::planted::plant,
+                conclave_meta::planted::plant,
+                conclave_accounts::planted::plant,
+                conclave_muc::planted::plant,
+            ];
             assert!(crates.into_iter().any(|plant| plant(_bug)), "there is no bug {_bug}");
             conclave_testkit::assert_fails_with(&[_symptom], story);
         }

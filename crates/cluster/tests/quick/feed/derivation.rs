@@ -1,8 +1,8 @@
 //! Which changes make which events.
 
-use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::request::{RequestKind, Resume};
 use conclave_cluster::feed::ShardCursor;
+use conclave_meta::Incarnation;
 use conclave_xmpp::{Element, FullJid, Session, ns};
 use expect_test::expect;
 

@@ -3,7 +3,7 @@
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::home::JobResult;
-use conclave_cluster::meta::with_archive;
+use conclave_cluster::shard::restore::with_archive;
 use conclave_muc::{BackendSettings, RoomPrefixes};
 use conclave_xmpp::BareJid;
 

@@ -1,8 +1,8 @@
 //! Held requests keep their order, and run at most once.
 
-use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::{RequestKind, Resume};
+use conclave_meta::Incarnation;
 
 use super::{NO, WAIT, YES, answer, are, guarded, service};
 use crate::bench::{HERE, join, ping, request, say, session, to_room};

@@ -5,8 +5,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use conclave_cluster::ShardMap;
-use conclave_cluster::meta::Team;
 use conclave_cluster::unsaved::UnsavedWrites;
+use conclave_meta::Team;
 use conclave_muc::steps;
 use conclave_xmpp::BareJid;
 

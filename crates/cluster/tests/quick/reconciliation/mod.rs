@@ -9,7 +9,7 @@ use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::delivery::teams::{TeamProgress, TeamQuery};
 use conclave_cluster::home::Directory;
-use conclave_cluster::meta::{Team, TeamChange, TeamEdit, TeamId};
+use conclave_meta::{Team, TeamChange, TeamEdit, TeamId};
 use conclave_muc::Room;
 use conclave_xmpp::{BareJid, Element};
 

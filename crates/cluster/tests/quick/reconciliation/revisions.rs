@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use conclave_cluster::meta::{Team, TeamChange};
+use conclave_meta::{Team, TeamChange};
 
 use super::{MEMBERS_ONLY, NOBODY, STAFF, Site, jid};
 use crate::bench::{admin, checkpoint, configure, item, join};

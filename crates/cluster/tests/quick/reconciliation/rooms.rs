@@ -1,6 +1,6 @@
 //! Marked memberships, and what an attached room refuses.
 
-use conclave_cluster::meta::{Team, TeamChange, TeamEdit};
+use conclave_meta::{Team, TeamChange, TeamEdit};
 use conclave_muc::Affiliation;
 use conclave_xmpp::{DataForm, Element, Field, FieldKind, FormKind, ns};
 

@@ -23,14 +23,14 @@ use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use conclave_cluster::Sessions;
 use conclave_cluster::delivery::RoomEvent;
 use conclave_cluster::delivery::request::Request;
 use conclave_cluster::edge::driver::{EdgeDriver, EdgeDriverOutput};
 use conclave_cluster::home::{HomeSettings, Job, Notice};
-use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, ReplicaDriverOutput, TICK};
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
-use conclave_cluster::{Incarnation, Lives, Sessions};
+use conclave_meta::{FEATURE_LEVEL, Incarnation, Lives};
 use conclave_muc::Service;
 use conclave_xmpp::{Element, Encoded, FullJid, Session, Timestamp, ns};
 use expect_test::expect_file;

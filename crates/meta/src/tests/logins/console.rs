@@ -4,8 +4,8 @@ use conclave_accounts::AccountRequest::SetSuspended;
 
 use super::resets::reset_once;
 use super::*;
-use crate::meta::restore::tests::new_cluster;
-use crate::meta::{CheckedLogin, ConsoleRequest, InvitationKind, Issuer};
+use crate::restore::tests::new_cluster;
+use crate::{CheckedLogin, ConsoleRequest, InvitationKind, Issuer};
 
 const HOUR: u64 = 3600;
 

@@ -79,7 +79,7 @@ fn only_the_last_deletion_of_a_token_account_is_kept_until_it_expires() {
     site.delete_at("user", DELETED + WEEK);
     assert_eq!(
         site.stored("token-deletion/"),
-        [wire::meta::records::encode(&MetaChange::UsedName(
+        [wire::records::encode(&MetaChange::UsedName(
             jid("ann"),
             Some(UsedName { time: Timestamp((DELETED + WEEK) * 1000), subjects: Vec::new() })
         ))]

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{MoveReason, Obstacle, Planner};
-use crate::meta::{Placement, REPLICAS, REPLICAS_MAX};
+use crate::{Placement, REPLICAS, REPLICAS_MAX};
 
 /// A replica that needs a node.
 struct Vacancy<'a> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Obstacle;
-use crate::meta::Topology;
+use crate::Topology;
 
 /// A state arrives as a snapshot file, and its installation needs up to twice as much again.
 const STATE_COPIES: u64 = 3;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use conclave_cluster::meta::{ActorKind, AuditRow};
+use conclave_meta::{ActorKind, AuditRow};
 
 /// The maximum number of queued rows of each kind of actor. It bounds the memory during an outage.
 const ROWS_MAX: usize = 1_000;

@@ -1,6 +1,6 @@
 //! What a row of the audit trail says.
 
-use conclave_cluster::meta::{ActorKind, AuditRow};
+use conclave_meta::{ActorKind, AuditRow};
 
 use crate::telemetry::logging::escaped;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use conclave_cluster::meta::{FormationStep, Forming, Newcomer, SeedReply};
+use conclave_meta::{FormationStep, Forming, Newcomer, SeedReply};
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
 use tracing::info;

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
-use conclave_cluster::meta::{Meta, Newcomer, NodeEntry, NodeState};
+use conclave_meta::{Meta, Newcomer, NodeEntry, NodeState};
 use conclave_raft::Leader;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, sleep, timeout};

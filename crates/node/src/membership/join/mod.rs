@@ -1,5 +1,5 @@
 //! How nodes with empty data directories form one cluster, and how later nodes join it. The rules are in
-//! `conclave_cluster::meta::Forming`.
+//! `conclave_meta::Forming`.
 //!
 //! Each node with a `cluster_secret_file` listens on a separate join port ([`door`]). The peer port cannot be used, because it
 //! requires a certificate, which a node gets only once it is in a cluster.
@@ -15,7 +15,7 @@ mod twins;
 
 use std::collections::BTreeMap;
 
-use conclave_cluster::meta::Newcomer;
+use conclave_meta::Newcomer;
 
 pub(super) use discovery::seek;
 pub(super) use door::Door;

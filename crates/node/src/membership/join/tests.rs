@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use conclave_cluster::meta::NodeState;
+use conclave_meta::NodeState;
 use tokio::task::JoinHandle;
 
 use crate::loopback::{free_port, own_host};

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use conclave_cluster::meta::SeedReply;
+use conclave_meta::SeedReply;
 use tokio::time::sleep;
 
 use super::discovery::ask_seeds;

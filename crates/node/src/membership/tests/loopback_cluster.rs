@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use conclave_cluster::meta::{EndReason, Meta, MetaRequest, NodeCapacity};
+use conclave_meta::{EndReason, Meta, MetaRequest, NodeCapacity};
 use conclave_raft::{Applied, Group, Leader, Step, Timing};
 use tempfile::TempDir;
 use tokio::task::JoinHandle;

@@ -1,6 +1,6 @@
 //! An acknowledged change of meta holds at every sound node.
 
-use conclave_cluster::meta::{MetaRequest, UnixSeconds};
+use conclave_meta::{MetaRequest, UnixSeconds};
 use futures_util::FutureExt;
 
 use super::LoopbackCluster;

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use conclave_cluster::meta::MetaRequest;
-use conclave_cluster::scores::ScoreVerdict;
+use conclave_meta::MetaRequest;
+use conclave_meta::scores::ScoreVerdict;
 use conclave_raft::{NodeId, RaftNode};
 use tokio::sync::watch;
 

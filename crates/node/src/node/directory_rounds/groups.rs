@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use conclave_cluster::meta::{Meta, Team, TeamEdit, TeamRequest};
 use conclave_logins::{LoginError, Presence, Round, check_filter};
+use conclave_meta::{Meta, Team, TeamEdit, TeamRequest};
 use conclave_xmpp::BareJid;
 use tracing::info;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use conclave_accounts::features::announcement::{Announcement, RECIPIENTS_MAX};
 use conclave_cluster::delivery::request::{RequestKind, WhichSessions};
-use conclave_cluster::meta::Meta;
+use conclave_meta::Meta;
 use conclave_xmpp::BareJid;
 use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, timeout_at};

@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use conclave_cluster::delivery::teams::TeamQuery;
-use conclave_cluster::meta::Meta;
+use conclave_meta::Meta;
 use conclave_xmpp::BareJid;
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -59,7 +59,7 @@ pub(super) async fn follow_revisions(hub: Weak<Hub>, mut meta: watch::Receiver<A
 
 #[cfg(test)]
 mod tests {
-    use conclave_cluster::meta::{MetaChange, Team, TeamChange};
+    use conclave_meta::{MetaChange, Team, TeamChange};
     use futures_util::FutureExt;
     use tokio::time::Instant;
 

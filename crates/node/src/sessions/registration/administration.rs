@@ -4,7 +4,7 @@ use conclave_accounts::AccountRefusal;
 use conclave_accounts::features::administration::{self, AdminAction, AdminCommand, AdminPlan, note};
 use conclave_accounts::features::announcement::Announcement;
 use conclave_accounts::features::push::PushRequest;
-use conclave_cluster::meta::{Actor, AuditOutcome};
+use conclave_meta::{Actor, AuditOutcome};
 use conclave_xmpp::{BareJid, Condition, Element, ErrorKind, FullJid, Jid, StanzaError, ns};
 use futures_util::future::join_all;
 use tracing::info;

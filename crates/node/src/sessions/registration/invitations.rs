@@ -5,7 +5,7 @@ use std::sync::Arc;
 use conclave_accounts::AccountRefusal;
 use conclave_accounts::features::invitation::{self, InvitationPlan};
 use conclave_cluster::delivery::request::{RequestKind, Search};
-use conclave_cluster::meta::{AccountInvitation, Actor, AuditOutcome, FullName, InvitationKind};
+use conclave_meta::{AccountInvitation, Actor, AuditOutcome, FullName, InvitationKind};
 use conclave_xmpp::stream::Enrolment;
 use conclave_xmpp::{BareJid, Condition, Element, StanzaError, Timestamp, ns};
 use tokio::time::timeout;

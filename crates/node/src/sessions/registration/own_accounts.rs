@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_cluster::meta::{MetaRequest, OwnChange};
+use conclave_meta::{MetaRequest, OwnChange};
 use conclave_xmpp::{Credentials, Feature};
 use tracing::info;
 

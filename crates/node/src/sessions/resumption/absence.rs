@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use conclave_cluster::journal::adoption::{CONTACT_EVERY, Contact, FormerCopy};
-use conclave_cluster::scores::ScoreVerdict;
+use conclave_meta::scores::ScoreVerdict;
 use futures_util::future::join_all;
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;

@@ -5,11 +5,10 @@ use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::Incarnation;
 use conclave_cluster::journal::fetch::{ANSWER_MAX, FetchDriver, FetchOutput, Fetched, Given, Wanted};
 use conclave_cluster::journal::holder;
-use conclave_cluster::meta::Meta;
 use conclave_cluster::wire::journal::decode_snapshot;
+use conclave_meta::{Incarnation, Meta};
 use conclave_raft::{NodeId, Progress, RaftNode, TrackedChannel};
 use conclave_xmpp::{BareJid, Session};
 use futures_util::StreamExt;

@@ -6,11 +6,11 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
 
-use conclave_cluster::Incarnation;
 use conclave_cluster::journal::adoption::{self, Adoptions, Due, Orphan, PeerProcess};
 use conclave_cluster::journal::fetch::{Given, NotResumed, Wanted};
 use conclave_cluster::journal::standby::{BatchId, FETCHES_STALL_AFTER, Held, HolderId, Journals, KEPT_BEYOND_GRACE, Refusal};
 use conclave_cluster::wire::journal::{decode, encode_snapshot};
+use conclave_meta::Incarnation;
 use conclave_raft::{Caller, PeerState, PeerStatus};
 use conclave_xmpp::{BareJid, FullJid, Session};
 use futures_util::{Stream, StreamExt};

@@ -5,8 +5,8 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
-use conclave_cluster::Incarnation;
 use conclave_cluster::wire::delivery::{Subscribe, ToEdge, ToHome};
+use conclave_meta::Incarnation;
 use conclave_raft::{NodeId, RaftNode};
 use futures_util::StreamExt;
 use tokio::sync::mpsc;

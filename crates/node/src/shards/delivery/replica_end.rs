@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
-use conclave_cluster::Incarnation;
 use conclave_cluster::wire::delivery::{Announcement, ToEdge, ToHome};
+use conclave_meta::Incarnation;
 use futures_util::{Stream, StreamExt};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use conclave_cluster::meta::{DiskBytes, NodeCapacity};
-use conclave_cluster::wholeness::ReplicaReport;
+use conclave_meta::wholeness::ReplicaReport;
+use conclave_meta::{DiskBytes, NodeCapacity};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 

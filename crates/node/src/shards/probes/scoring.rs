@@ -1,9 +1,9 @@
-//! Feeds [`conclave_cluster::scores`] once a round, and raises the alarms of its verdict.
+//! Feeds [`conclave_meta::scores`] once a round, and raises the alarms of its verdict.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use conclave_cluster::scores::{LinkReport, SYNC_MAX, ScoreReport, ScoreVerdict, Usage};
+use conclave_meta::scores::{LinkReport, SYNC_MAX, ScoreReport, ScoreVerdict, Usage};
 use futures_util::future::join_all;
 use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep_until, timeout};

@@ -3,9 +3,9 @@
 use conclave_accounts::features::reports::Report;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::home::Notice;
-use conclave_cluster::meta::{Actor, AuditOutcome};
 use conclave_cluster::replica::driver::ReplicaDriverOutput;
 use conclave_cluster::wire::delivery::Announcement;
+use conclave_meta::{Actor, AuditOutcome};
 use conclave_muc::{OwnerAction, PrivilegeUse};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::time::Instant;

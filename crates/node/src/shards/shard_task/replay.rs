@@ -1,6 +1,6 @@
 //! Tells the log that a new replica replays from new messages. The former is a copy, which must evict nothing.
 
-use conclave_cluster::meta::last_change;
+use conclave_cluster::shard::restore::last_change;
 use conclave_xmpp::Timestamp;
 
 use super::ShardTask;

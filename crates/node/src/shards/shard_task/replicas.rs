@@ -6,7 +6,7 @@ use conclave_cluster::ledger::Ledger;
 use conclave_cluster::room_quota::RoomQuota;
 use conclave_cluster::shard::idle_data::SharedGenerations;
 use conclave_cluster::unsaved::UnsavedWrites;
-use conclave_cluster::wholeness::AppliedHistory;
+use conclave_meta::wholeness::AppliedHistory;
 use tokio::sync::mpsc;
 
 use super::ToShard;

@@ -1,6 +1,6 @@
 //! Takes a home's requests about groups to meta's leader.
 
-use conclave_cluster::meta::{MetaRequest, TeamRequest};
+use conclave_meta::{MetaRequest, TeamRequest};
 use tracing::{debug, warn};
 
 use super::ShardTask;

@@ -6,7 +6,7 @@ use std::collections::btree_map::Entry;
 use std::time::Duration;
 
 use conclave_archive::SegmentInfo;
-use conclave_cluster::meta::Meta;
+use conclave_meta::Meta;
 use conclave_raft::NodeId;
 use conclave_raft::fatal::{Cause, explained};
 use futures_util::future::join_all;

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use conclave_accounts::features::wipes::blank_tombstone;
 use conclave_archive::{ArchiveReader, Damage, Party, Record, RecordPage, RecordQuery, imported_part};
-use conclave_cluster::wire::Undecodable;
 use conclave_cluster::wire::archive::{
     AccountRecord, CountedMessage, content_of_account, content_of_room, decode, decode_of_account, encode,
 };
+use conclave_meta::Undecodable;
 use conclave_muc::archive::{ArchivedMessage, Extent, MessagePage, MessageSource, Retention, Wanted, feed_only_archive};
 use conclave_muc::effect::GroupchatMessage;
 use conclave_muc::trimming::PartEnds;

@@ -4,8 +4,9 @@ use std::io::{self, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::meta::{Meta, archived_in, is_account};
+use conclave_cluster::shard::restore::archived_in;
 use conclave_files::Blob;
+use conclave_meta::{Meta, is_account};
 use conclave_raft::{GroupId, GroupState, NodeId, ProgressCounter, RaftNode};
 use tokio::time::timeout;
 

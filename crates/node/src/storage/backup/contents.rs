@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::io::Read;
 
 use conclave_accounts::files::FileStage;
-use conclave_cluster::meta::{Meta, is_account, is_room};
+use conclave_cluster::shard::restore::is_room;
 use conclave_cluster::shard::stored_files::file_in;
+use conclave_meta::{Meta, is_account};
 use conclave_raft::GroupId;
 
 use super::{ArchiveChunk, BackupError, BackupReader, BackupSection, FORMAT, FilePiece, META, wire};

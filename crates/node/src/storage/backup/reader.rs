@@ -4,8 +4,8 @@ use std::io::{self, Read};
 
 use bytes::Bytes;
 use conclave_archive::Record;
-use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_files::Blob;
+use conclave_meta::FEATURE_LEVEL;
 use conclave_raft::{GroupId, Pair};
 use prost::Message;
 

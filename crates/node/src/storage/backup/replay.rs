@@ -1,7 +1,7 @@
 //! Rebuilds the state of a stopped replica from its last checkpoint and the entries after it.
 
 use conclave_cluster::Shard;
-use conclave_cluster::meta::last_change;
+use conclave_cluster::shard::restore::last_change;
 use conclave_cluster::wire::log;
 use conclave_muc::archive::Archived;
 use conclave_raft::{GroupId, Pair, Stopped};

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use conclave_archive::{Conflict, Remains};
-use conclave_cluster::meta::Meta;
+use conclave_meta::Meta;
 use conclave_muc::archive::Archived;
 use conclave_raft::{GroupId, OpenError, Stopped};
 

@@ -3,7 +3,7 @@
 use std::io;
 
 use bytes::Bytes;
-use conclave_cluster::meta::FEATURE_LEVEL;
+use conclave_meta::FEATURE_LEVEL;
 use conclave_raft::{GroupId, Pair, ProgressCounter};
 use prost::Message as _;
 use sha2::{Digest, Sha256};

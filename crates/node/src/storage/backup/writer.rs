@@ -177,5 +177,5 @@ impl<W: Write> Writer<W> {
 }
 
 fn for_backup(key: &[u8], value: &[u8]) -> io::Result<bytes::Bytes> {
-    conclave_cluster::meta::for_backup(key, value).map(Into::into).map_err(|cause| io::Error::other(cause.to_string()))
+    conclave_meta::for_backup(key, value).map(Into::into).map_err(|cause| io::Error::other(cause.to_string()))
 }

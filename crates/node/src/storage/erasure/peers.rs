@@ -5,8 +5,8 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use conclave_archive::usage_by_owner;
-use conclave_cluster::erasure::{Hold, HoldCause, Limit};
-use conclave_cluster::meta::NodeEntry;
+use conclave_cluster::erasure::{Hold, HoldCause};
+use conclave_meta::{Limit, NodeEntry};
 use conclave_muc::archive::older_part;
 use conclave_raft::Channel;
 use tonic::{Request, Response, Status};

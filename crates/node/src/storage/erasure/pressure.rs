@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use conclave_accounts::files::FileStage;
-use conclave_cluster::erasure::Limit;
+use conclave_meta::Limit;
 use conclave_muc::ClockTime;
 use conclave_xmpp::Timestamp;
 use conclave_xmpp::timestamp::DAY_MS;

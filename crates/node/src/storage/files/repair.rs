@@ -5,8 +5,8 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::meta::NodeState;
 use conclave_files::Blob;
+use conclave_meta::NodeState;
 use tokio::time::{sleep, sleep_until};
 
 use super::Files;

@@ -1,6 +1,6 @@
-//! What the status makes of bad links and disks. [`conclave_cluster::scores`] has the rules that find them.
+//! What the status makes of bad links and disks. [`conclave_meta::scores`] has the rules that find them.
 
-use conclave_cluster::scores::ScoreVerdict;
+use conclave_meta::scores::ScoreVerdict;
 use conclave_node::telemetry::alarms::Alarm;
 use serde::{Deserialize, Serialize};
 

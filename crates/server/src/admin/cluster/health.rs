@@ -1,7 +1,7 @@
 //! How healthy a cluster is, and why.
 
-use conclave_cluster::survival::{Fault, NodeFault};
-use conclave_cluster::wholeness::BEHIND_MAX;
+use conclave_meta::survival::{Fault, NodeFault};
+use conclave_meta::wholeness::BEHIND_MAX;
 
 use super::{ClusterHealth, ClusterStatus, GroupLine, NodeLine, named};
 

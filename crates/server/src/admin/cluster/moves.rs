@@ -1,7 +1,7 @@
 //! The moves of replicas that are left, and what `cluster wait` makes of them.
 
-use conclave_cluster::meta::{MoveStage, Obstacle, PlannedMove, REPLICAS};
-use conclave_cluster::survival::Fault;
+use conclave_meta::survival::Fault;
+use conclave_meta::{MoveStage, Obstacle, PlannedMove, REPLICAS};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -187,7 +187,7 @@ fn shards_of<'a>(moves: impl Iterator<Item = &'a MoveLine>) -> Vec<Option<u16>> 
 #[cfg(test)]
 impl ClusterStatus {
     /// The same cluster, in which shard 0 is to move from node 3 to node 4.
-    pub(crate) fn with_move(mut self, reason: conclave_cluster::meta::MoveReason, stage: MoveStage) -> ClusterStatus {
+    pub(crate) fn with_move(mut self, reason: conclave_meta::MoveReason, stage: MoveStage) -> ClusterStatus {
         let (from, to) = (vec![1, 2, 3], vec![1, 2, 4]);
         let planned = PlannedMove { shard: 0, from, to, reason, bytes: 80_000_000, bytes_left: 20_000_000, stage };
 
@@ -201,7 +201,7 @@ impl ClusterStatus {
 mod tests {
     use MoveStage::{Begun, Blocked, Waiting};
     use NodeStands::{Down, Leaving, Serving};
-    use conclave_cluster::meta::MoveReason;
+    use conclave_meta::MoveReason;
 
     use super::*;
 

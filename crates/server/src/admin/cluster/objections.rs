@@ -1,6 +1,6 @@
 //! Tells the operator why a node must stay.
 
-use conclave_cluster::survival::{Action, AfterDrain, NodePhase, Objection};
+use conclave_meta::survival::{Action, AfterDrain, NodePhase, Objection};
 
 use super::health::describe_adoption;
 use super::{ClusterStatus, GroupLine, named};

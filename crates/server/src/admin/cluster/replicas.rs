@@ -1,6 +1,6 @@
 //! Which replicas are whole, and how far the others have come.
 
-use conclave_cluster::wholeness::{GroupReplicas, Wholeness};
+use conclave_meta::wholeness::{GroupReplicas, Wholeness};
 use conclave_node::shards::inventory::{Gaps, NodeInventory};
 
 use super::units::{bytes, span};

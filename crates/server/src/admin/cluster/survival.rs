@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use conclave_cluster::meta::ZONES_MIN;
-use conclave_cluster::survival::{ClusterView, FailureDomains, Flaw, GroupView, Votes, nodes_survived};
+use conclave_meta::ZONES_MIN;
+use conclave_meta::survival::{ClusterView, FailureDomains, Flaw, GroupView, Votes, nodes_survived};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -1,7 +1,7 @@
-//! Gathers the facts for the rules in [`conclave_cluster::survival`]. They all come from the status, so a command can judge a
+//! Gathers the facts for the rules in [`conclave_meta::survival`]. They all come from the status, so a command can judge a
 //! status too.
 
-use conclave_cluster::survival::{ClusterView, GroupView, NodePhase, NodeView};
+use conclave_meta::survival::{ClusterView, GroupView, NodePhase, NodeView};
 use conclave_node::telemetry::alarms::Alarm;
 
 use super::{ClusterStatus, GroupLine, NodeLine, NodeStands};

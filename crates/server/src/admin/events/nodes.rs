@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::Instant;
 
-use conclave_cluster::meta::{NodeEntry, NodeState};
+use conclave_meta::{NodeEntry, NodeState};
 use conclave_node::Node;
 use conclave_node::locks::Locked;
 

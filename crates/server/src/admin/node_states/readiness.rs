@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use conclave_cluster::Lives;
+use conclave_meta::Lives;
 use conclave_node::peer_calls::call_all;
 use conclave_raft::{NodeId, RaftNode};
 use conclave_streams::tls::Flaws;

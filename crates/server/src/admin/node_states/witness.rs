@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use conclave_cluster::scores::SYNC_MAX;
+use conclave_meta::scores::SYNC_MAX;
 use conclave_node::peer_calls::call;
 use conclave_raft::RaftNode;
 

@@ -7,7 +7,7 @@ use conclave_accounts::AccountRefusal;
 use conclave_accounts::features::export::ExportCursor;
 use conclave_accounts::features::push::PushRequest;
 use conclave_cluster::delivery::request::Search;
-use conclave_cluster::meta::{Actor, ApiRight, FullName};
+use conclave_meta::{Actor, ApiRight, FullName};
 use conclave_node::Node;
 use conclave_node::accounts::AccountError;
 use conclave_node::sessions::registration::lock_out_devices;

@@ -2,7 +2,7 @@
 
 use conclave_accounts::features::push::PushRequest;
 use conclave_accounts::{Account, AccountRefusal, Source};
-use conclave_cluster::meta::{Actor, ConsoleRequest};
+use conclave_meta::{Actor, ConsoleRequest};
 use conclave_node::Node;
 use conclave_node::accounts::AccountError;
 use conclave_node::accounts::console_admins::AdminPassword;

@@ -1,7 +1,7 @@
 //! Operations on the affiliations and the moderation log of a room.
 
 use clap::Args;
-use conclave_cluster::meta::ApiRight;
+use conclave_meta::ApiRight;
 use conclave_muc::sentences;
 use conclave_muc::service_request::{Listed, ListedModeration, Preview, ServiceRequest, excludes_a_nick};
 use conclave_xmpp::BareJid;

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use conclave_accounts::features::announcement::Announcement;
-use conclave_cluster::meta::ApiRight;
+use conclave_meta::ApiRight;
 use conclave_node::seed;
 use conclave_node::sessions::hub::announcements::{AnnounceError, Announced};
 use schemars::JsonSchema;

@@ -1,7 +1,7 @@
 //! Operations that read, search and retract the messages of a room.
 
 use clap::{Args, ValueEnum};
-use conclave_cluster::meta::ApiRight;
+use conclave_meta::ApiRight;
 use conclave_muc::archive::MessageSearch;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::Node;

@@ -1,7 +1,7 @@
 //! Lists the audit trail.
 
 use clap::Args;
-use conclave_cluster::meta::{ActorKind, ApiRight, AuditOutcome, AuditRow, Meta};
+use conclave_meta::{ActorKind, ApiRight, AuditOutcome, AuditRow, Meta};
 use conclave_node::membership::AuditText;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! Bans of remote addresses from the whole service.
 
 use clap::Args;
-use conclave_cluster::meta::{ApiRight, Ban, MetaRequest};
+use conclave_meta::{ApiRight, Ban, MetaRequest};
 use conclave_node::{Node, ticks};
 use conclave_xmpp::access::Sanction;
 use conclave_xmpp::{BareJid, Jid};

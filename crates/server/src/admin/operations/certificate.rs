@@ -1,7 +1,7 @@
 //! The cluster's certificate from an ACME CA: its status, and its renewal on request.
 
 use clap::Args;
-use conclave_cluster::meta::MetaRefusal;
+use conclave_meta::MetaRefusal;
 use conclave_node::Node;
 use conclave_node::membership::MetaError;
 use conclave_node::ticks;

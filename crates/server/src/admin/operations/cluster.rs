@@ -1,7 +1,7 @@
 //! Operations on the whole cluster.
 
 use clap::Args;
-use conclave_cluster::meta::{ApiRight, MetaRequest};
+use conclave_meta::{ApiRight, MetaRequest};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use conclave_accounts::features::conversations::{ListRequest, Positions};
-use conclave_cluster::meta::ApiRight;
+use conclave_meta::ApiRight;
 use conclave_node::sessions::session::conversations::list_for_backend;
 use conclave_xmpp::{Condition, Element, StanzaError, ns};
 use schemars::JsonSchema;

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use conclave_accounts::{Account, Source};
-use conclave_cluster::meta::DeleteOptions;
+use conclave_meta::DeleteOptions;
 use conclave_node::Node;
 use conclave_xmpp::timestamp::HOUR_MS;
 use conclave_xmpp::{BareJid, Feature};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use conclave_cluster::meta::DeleteOptions;
+use conclave_meta::DeleteOptions;
 use conclave_node::{Node, seed};
 use conclave_xmpp::{BareJid, DRILL_PREFIX};
 use futures_util::{StreamExt, TryStreamExt, stream};

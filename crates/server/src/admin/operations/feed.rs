@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use conclave_cluster::meta::ApiRight;
+use conclave_meta::ApiRight;
 use conclave_node::Node;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

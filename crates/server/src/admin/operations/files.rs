@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use conclave_cluster::meta::ApiRight;
+use conclave_meta::ApiRight;
 use conclave_node::Node;
 use conclave_node::sessions::transfers::TransferError;
 use conclave_xmpp::Feature;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use conclave_cluster::meta::{ApiRight, FullName, Meta, TeamId, Teams};
+use conclave_meta::{ApiRight, FullName, Meta, TeamId, Teams};
 use conclave_node::Node;
 use conclave_node::accounts::links::web_url;
 use conclave_xmpp::BareJid;

@@ -1,7 +1,7 @@
 //! Lists and withdraws the invitations to create an account, and the resets of passwords.
 
 use conclave_accounts::AccountRefusal;
-use conclave_cluster::meta::{ApiRight, InvitationId, InvitationKind, PendingInvitation};
+use conclave_meta::{ApiRight, InvitationId, InvitationKind, PendingInvitation};
 use conclave_node::accounts::AccountError;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

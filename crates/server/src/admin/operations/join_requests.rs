@@ -1,7 +1,7 @@
 //! Operations on the requests to join a room.
 
 use clap::Args;
-use conclave_cluster::meta::ApiRight;
+use conclave_meta::ApiRight;
 use conclave_muc::service_request::{ListedRequest, NamedRequest, ServiceRequest};
 use conclave_xmpp::Feature;
 use schemars::JsonSchema;

@@ -1,7 +1,7 @@
 //! Locks all devices out of an account, as after the loss of a phone.
 
 use clap::Args;
-use conclave_cluster::meta::ApiRight;
+use conclave_meta::ApiRight;
 use conclave_node::sessions::registration::lock_out_devices;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

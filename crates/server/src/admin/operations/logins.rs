@@ -2,8 +2,8 @@
 
 use clap::{Args, ValueEnum};
 use conclave_accounts::{Account, Source};
-use conclave_cluster::meta::{ApiRight, Issuer};
 use conclave_logins::SUBJECT_BYTES_MAX;
+use conclave_meta::{ApiRight, Issuer};
 use conclave_node::Node;
 use conclave_node::accounts::invitations::{InvitationTerms, NewInvitation};
 use conclave_node::accounts::links::qr_code;

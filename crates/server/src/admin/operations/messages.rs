@@ -1,7 +1,7 @@
 //! Operations that send messages and invitations from a room.
 
 use clap::Args;
-use conclave_cluster::meta::ApiRight;
+use conclave_meta::ApiRight;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_muc::service_request::post::{Post, stanza_id_of};
 use conclave_xmpp::BareJid;

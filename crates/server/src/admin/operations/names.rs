@@ -3,7 +3,7 @@
 use std::ops::Bound;
 
 use clap::Args;
-use conclave_cluster::meta::{Actor, ApiRight, FullName, Teams};
+use conclave_meta::{Actor, ApiRight, FullName, Teams};
 use conclave_node::Node;
 use conclave_xmpp::{BareJid, Nick};
 use schemars::JsonSchema;

@@ -1,7 +1,7 @@
 //! Operations on the occupants of a room.
 
 use clap::Args;
-use conclave_cluster::meta::ApiRight;
+use conclave_meta::ApiRight;
 use conclave_muc::service_request::{Listed, ListedSeat, ServiceRequest};
 use conclave_node::Node;
 use conclave_xmpp::{BareJid, Element, Jid};

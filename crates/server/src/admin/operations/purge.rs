@@ -9,7 +9,7 @@ mod undelivered;
 use std::fmt;
 use std::time::Duration;
 
-use conclave_cluster::meta::ApiRight;
+use conclave_meta::ApiRight;
 use conclave_muc::service_request::{REASON, ServiceRequest};
 use conclave_node::Node;
 use schemars::JsonSchema;

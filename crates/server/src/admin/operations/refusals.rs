@@ -1,6 +1,6 @@
 //! Sorts meta's refusals of drains, settings and bans by what the caller can do about them.
 
-use conclave_cluster::meta::{MetaDone, MetaRefusal, MetaRequest};
+use conclave_meta::{MetaDone, MetaRefusal, MetaRequest};
 use conclave_node::Node;
 use conclave_node::membership::MetaError;
 

@@ -1,7 +1,7 @@
 //! The service settings in the HTTP API, where several admins may edit at once, and not every setting is theirs to change.
 
-use conclave_cluster::meta::{Actor, ApiRight, MetaRefusal};
 use conclave_config::{SettingDescription, describe_service_settings};
+use conclave_meta::{Actor, ApiRight, MetaRefusal};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;

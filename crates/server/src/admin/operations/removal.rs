@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use conclave_cluster::meta::{Meta, MetaRequest, MovePlan, MoveReason, MoveStage, PlannedMove, Topology, ZONES_MIN};
-use conclave_cluster::survival::{Action, FutureVoters, Objection};
+use conclave_meta::survival::{Action, FutureVoters, Objection};
+use conclave_meta::{Meta, MetaRequest, MovePlan, MoveReason, MoveStage, PlannedMove, Topology, ZONES_MIN};
 use conclave_node::Node;
 use conclave_node::membership::moves;
 use conclave_node::shards::probes::Probes;

@@ -3,7 +3,7 @@
 use clap::Args;
 use conclave_accounts::features::export::ExportCursor;
 use conclave_accounts::features::reports::listing::ReportCursor;
-use conclave_cluster::meta::{Actor, ApiRight, Meta, MetaRequest};
+use conclave_meta::{Actor, ApiRight, Meta, MetaRequest};
 use conclave_node::ticks;
 use conclave_xmpp::{Element, Jid, Timestamp, stanza_text};
 use schemars::JsonSchema;

@@ -1,7 +1,7 @@
 //! Creates the link with which a person chooses a new password.
 
 use conclave_accounts::AccountRefusal;
-use conclave_cluster::meta::ApiRight;
+use conclave_meta::ApiRight;
 use conclave_node::Node;
 use conclave_node::accounts::AccountError;
 use conclave_node::accounts::invitations::NewInvitation;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use clap::Args;
 use conclave_cluster::delivery::request::Search;
 use conclave_cluster::delivery::room_list::WhichRooms;
-use conclave_cluster::meta::ApiRight;
+use conclave_meta::ApiRight;
 use conclave_muc::change::Destruction;
 use conclave_muc::config::{check_not_empty, short_name};
 use conclave_muc::sentences;

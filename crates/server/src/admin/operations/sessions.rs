@@ -3,7 +3,7 @@
 use clap::Args;
 use conclave_cluster::delivery::answer::BoundAt;
 use conclave_cluster::delivery::request::WhichSessions;
-use conclave_cluster::meta::ApiRight;
+use conclave_meta::ApiRight;
 use conclave_muc::service_request::ListedSeat;
 use conclave_node::Node;
 use conclave_xmpp::FullJid;

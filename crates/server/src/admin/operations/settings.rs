@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use conclave_cluster::erasure::Limit;
-use conclave_cluster::meta::{MetaDone, MetaRequest, REPLICAS_MAX, SHARD_REPLICAS, SITE_ONLY_ROOMS};
+use conclave_cluster::erasure::is_lowered;
 use conclave_config::{MORE_SERVICE_DOMAINS, check_in_cluster, check_service_setting, service_keys, spelt_out};
+use conclave_meta::{Limit, MetaDone, MetaRequest, REPLICAS_MAX, SHARD_REPLICAS, SITE_ONLY_ROOMS};
 use conclave_muc::BackendSettings;
 use conclave_node::Node;
 use conclave_node::storage::erasure::LISTED_LIMITS;
@@ -123,7 +123,7 @@ impl SetSetting {
                     erase_now(node, limit, number_of(&to)).await?;
                 }
 
-                let is_waiting = !now && limit.is_lowered(number_of(&from), number_of(&to));
+                let is_waiting = !now && is_lowered(limit, number_of(&from), number_of(&to));
                 let warning = warning.or_else(|| undo_advice(node, limit).filter(|_| is_waiting));
                 Ok(SettingChanged { from, to, warning })
             }

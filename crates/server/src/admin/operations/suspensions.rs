@@ -2,7 +2,7 @@
 
 use clap::Args;
 use conclave_accounts::features::push::PushRequest;
-use conclave_cluster::meta::{AccountNotes, Actor, ApiRight};
+use conclave_meta::{AccountNotes, Actor, ApiRight};
 use conclave_node::Node;
 use conclave_xmpp::{BareJid, Feature};
 use schemars::JsonSchema;

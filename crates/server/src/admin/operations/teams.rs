@@ -11,7 +11,7 @@ use std::fmt::Display;
 
 use clap::Args;
 use conclave_cluster::delivery::teams::TeamQuery;
-use conclave_cluster::meta::{Actor, ApiRight, Team, TeamEdit, TeamId, TeamRequest};
+use conclave_meta::{Actor, ApiRight, Team, TeamEdit, TeamId, TeamRequest};
 use conclave_node::{Node, seed, ticks};
 use conclave_xmpp::{BareJid, Feature};
 use schemars::JsonSchema;

@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use clap::Args;
-use conclave_cluster::meta::{ApiToken, MetaRequest};
+use conclave_meta::{ApiToken, MetaRequest};
 use conclave_node::{seed, ticks};
 use serde::{Deserialize, Serialize};
 use tracing::info;

@@ -8,7 +8,7 @@ mod limits;
 pub(crate) mod rooms;
 
 use clap::Args;
-use conclave_cluster::meta::{Actor, ApiRight};
+use conclave_meta::{Actor, ApiRight};
 use conclave_node::Node;
 use conclave_xmpp::Timestamp;
 use schemars::JsonSchema;

@@ -2,7 +2,7 @@
 //! its listeners. The request is not persisted.
 
 use clap::Args;
-use conclave_cluster::meta::MetaRefusal;
+use conclave_meta::MetaRefusal;
 use conclave_node::Node;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::path::Path;
 
-use conclave_cluster::meta::{Acme, FEATURE_LEVEL, FEATURE_LEVEL_MIN, Reconciled};
+use conclave_meta::{Acme, FEATURE_LEVEL, FEATURE_LEVEL_MIN, Reconciled};
 use conclave_node::storage::backup::meta_in;
 use conclave_node::storage::restore::{self, Extras, Restored};
 use conclave_xmpp::Timestamp;

@@ -5,7 +5,7 @@ use std::io::Write;
 use std::thread::sleep;
 
 use clap::Args;
-use conclave_cluster::survival::AfterDrain;
+use conclave_meta::survival::AfterDrain;
 
 use super::polling::{AGAIN, Pending, Timeout, Waiting, poll};
 use super::say;

@@ -3,7 +3,7 @@
 use std::io::{self, IsTerminal, Write};
 
 use clap::Args;
-use conclave_cluster::survival::{Fault, NodeFault};
+use conclave_meta::survival::{Fault, NodeFault};
 
 use super::drain::status;
 use super::polling::{Pending, Timeout, poll};

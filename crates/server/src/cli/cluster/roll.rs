@@ -4,7 +4,7 @@ use std::io::Write;
 use std::process::Command;
 
 use clap::Args;
-use conclave_cluster::meta::FEATURE_LEVEL_MIN;
+use conclave_meta::FEATURE_LEVEL_MIN;
 use conclave_node::accounts::source_health::LoginProbe;
 use conclave_node::membership::too_old;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use conclave_cluster::wholeness::Wholeness;
+use conclave_meta::wholeness::Wholeness;
 
 use super::figures;
 use crate::admin::cluster::units::bytes;

@@ -234,7 +234,7 @@ async fn what_the_messages_about_damage_name_exists() {
 
 #[test]
 fn the_status_shows_each_move_with_its_progress_and_its_obstacle() {
-    use conclave_cluster::meta::{MoveReason, MoveStage, Obstacle};
+    use conclave_meta::{MoveReason, MoveStage, Obstacle};
 
     let status = three().with_move(MoveReason::Leaving, MoveStage::Begun);
     let text = table::of(&status.with_move(MoveReason::Evening, MoveStage::Blocked(Obstacle::NoSpace)));

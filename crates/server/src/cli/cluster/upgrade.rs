@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use conclave_cluster::erasure::Limit;
+use conclave_meta::Limit;
 use conclave_muc::summary::LIMITS_ONLY_HIDE;
 use conclave_xmpp::Feature;
 

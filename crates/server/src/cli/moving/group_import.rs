@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use conclave_cluster::meta::{Team, Teams};
+use conclave_meta::{Team, Teams};
 use conclave_xmpp::BareJid;
 
 use super::account_file::Group;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use conclave_accounts::features::import::login::check_password;
-use conclave_cluster::meta::FullName;
+use conclave_meta::FullName;
 use conclave_xmpp::BareJid;
 
 use super::account_table::NewAccount;

@@ -11,9 +11,9 @@ use std::io::Write;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use conclave_cluster::meta::ServiceSettings;
 use conclave_config::{AccountsAt, InForce, ServiceTerms, Settings};
 use conclave_logins::Sources;
+use conclave_meta::ServiceSettings;
 use conclave_node::listeners::descriptors::{self, Purpose};
 use conclave_node::telemetry::logging::escaped;
 use conclave_streams::peers::Setup;

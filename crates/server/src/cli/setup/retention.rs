@@ -4,9 +4,8 @@ use std::fmt;
 use std::io::{self, BufRead, IsTerminal, Write};
 use std::str::FromStr;
 
-use conclave_cluster::erasure::{AS_ARCHIVE, Limit};
-use conclave_cluster::meta::ServiceSettings;
 use conclave_config::Limits;
+use conclave_meta::{AS_ARCHIVE, Limit, ServiceSettings};
 use toml::Table;
 
 use super::{Outcome, SetupArgs, say, settings};

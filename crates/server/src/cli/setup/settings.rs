@@ -4,8 +4,8 @@ use std::io::{self, Write};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, absolute};
 
-use conclave_cluster::meta::ServiceSettings;
 use conclave_config::{SettingFlags, Settings, SettingsError};
+use conclave_meta::ServiceSettings;
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 use toml::Table;

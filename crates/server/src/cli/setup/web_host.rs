@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use conclave_cluster::meta::ServiceSettings;
+use conclave_meta::ServiceSettings;
 
 use super::machine::Machine;
 use super::{Outcome, SetupArgs, say, settings};

@@ -1,7 +1,7 @@
 //! `conclave user invitations` and `conclave user uninvite`.
 
 use clap::Args;
-use conclave_cluster::meta::{ApiToken, InvitationId};
+use conclave_meta::{ApiToken, InvitationId};
 use conclave_xmpp::Timestamp;
 
 use crate::admin::call::{CliError, obtain};

@@ -1,6 +1,6 @@
 //! Authentication with the bearer token in `Authorization` (RFC 6750 §2.1).
 
-use conclave_cluster::meta::{Actor, ApiRight, ApiToken, Meta, UnixSeconds};
+use conclave_meta::{Actor, ApiRight, ApiToken, Meta, UnixSeconds};
 use conclave_xmpp::BareJid;
 use hyper::header::AUTHORIZATION;
 use hyper::{HeaderMap, StatusCode};
@@ -84,7 +84,7 @@ fn stranger(challenge: &str, text: &str) -> Problem {
 
 #[cfg(test)]
 mod tests {
-    use conclave_cluster::meta::MetaChange;
+    use conclave_meta::MetaChange;
 
     use super::*;
 

@@ -5,7 +5,7 @@
 use std::marker::PhantomData;
 use std::sync::LazyLock;
 
-use conclave_cluster::meta::ApiRight;
+use conclave_meta::ApiRight;
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};

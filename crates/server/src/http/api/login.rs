@@ -2,7 +2,7 @@
 
 use conclave_accounts::AccountRefusal;
 use conclave_accounts::features::push::PushRequest;
-use conclave_cluster::meta::{Actor, ApiToken, AuditOutcome, CheckedLogin, ConsoleRequest, LoginDigest};
+use conclave_meta::{Actor, ApiToken, AuditOutcome, CheckedLogin, ConsoleRequest, LoginDigest};
 use conclave_node::Node;
 use conclave_node::accounts::AccountError;
 use conclave_node::accounts::outside_logins::Verified;

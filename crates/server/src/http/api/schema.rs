@@ -63,7 +63,7 @@ schemas! {
     RoomNames = text(super::HEAD_BYTES_MAX), {"example": "garden"};
     AccountName = address(), {"example": "romeo"};
     RemoteAddress = address(), {"example": "tybalt@example.net"};
-    BanReason = text(conclave_cluster::meta::Ban::REASON_CHARS_MAX), {"minLength": 0, "example": "spam"};
+    BanReason = text(conclave_meta::Ban::REASON_CHARS_MAX), {"minLength": 0, "example": "spam"};
     GroupId = json_schema!({"type": "integer"}), {"minimum": 1, "maximum": u64::MAX, "description": "The id of the group", "example": 1};
     /// Meta has the stricter rules, and explains them.
     GroupName = address(), {"example": "Gardeners"};
@@ -86,7 +86,7 @@ schemas! {
     RowStateName = one_of(&["new", "invited", "exists", "skipped", "wrong"]), {};
     ReasonText = text(REASON.max()), {"description": "The reason shown to the affected users", "example": "spring cleaning"};
     SuspensionReason = text(crate::admin::operations::suspensions::REASON_CHARS_MAX), {"example": "on leave until May"};
-    LdapFilter = text(conclave_cluster::meta::FILTER_BYTES_MAX), {"minLength": 0, "example": "(memberOf=cn=sales,dc=example,dc=org)"};
+    LdapFilter = text(conclave_meta::FILTER_BYTES_MAX), {"minLength": 0, "example": "(memberOf=cn=sales,dc=example,dc=org)"};
     MessageText = text(BODY_CHARS_MAX), {"example": "The garden closes at ten."};
     RoomSubject = text(SUBJECT.max()), {"minLength": 0};
     JsonPayload = json_payload(), {"example": {"closes": "22:00"}};

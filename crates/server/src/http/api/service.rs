@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
-use conclave_cluster::meta::Actor;
+use conclave_meta::Actor;
 use conclave_node::Node;
 use conclave_node::locks::Locked;
 use conclave_node::tasks;

@@ -1,6 +1,6 @@
 use std::collections::BTreeSet;
 
-use conclave_cluster::meta::Team;
+use conclave_meta::Team;
 use conclave_node::sessions::hub::teams::TeamReport;
 use expect_test::expect_file;
 use serde_json::{Value, json};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use conclave_cluster::meta::Actor;
+use conclave_meta::Actor;
 use conclave_node::Node;
 use futures_util::future::BoxFuture;
 use hyper::StatusCode;

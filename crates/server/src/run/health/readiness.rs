@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
-use conclave_cluster::scores::ScoreVerdict;
 use conclave_config::Settings;
+use conclave_meta::scores::ScoreVerdict;
 use conclave_node::Node;
 use conclave_node::telemetry::metrics::Metrics;
 use conclave_raft::PeerState;

@@ -1,8 +1,8 @@
 //! The metrics of what the cluster survives. A scrape asks no other node, so they go by the voters that meta has recorded, and by
 //! this node's own connections.
 
-use conclave_cluster::meta::{Location, Meta};
-use conclave_cluster::survival::{FailureDomains, Votes, nodes_survived};
+use conclave_meta::survival::{FailureDomains, Votes, nodes_survived};
+use conclave_meta::{Location, Meta};
 use conclave_node::membership::Cluster;
 use conclave_node::telemetry::metrics::Metrics;
 use conclave_raft::{NodeId, PeerState};

@@ -4,7 +4,7 @@ use std::io::BufReader;
 use std::net::TcpStream;
 use std::thread;
 
-use conclave_cluster::meta::ApiRight;
+use conclave_meta::ApiRight;
 
 use super::{Api, JSON, ask};
 

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use conclave_cluster::meta::FEATURE_LEVEL;
+use conclave_meta::FEATURE_LEVEL;
 use conclave_server::admin::cluster::NodeStands;
 
 use super::page::Section;

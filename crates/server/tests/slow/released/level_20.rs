@@ -4,7 +4,7 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
 
-use conclave_cluster::meta::UnixSeconds;
+use conclave_meta::UnixSeconds;
 use conclave_testkit::within;
 use conclave_xmpp::BareJid;
 use serde_json::Value;

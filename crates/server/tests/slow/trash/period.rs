@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use conclave_cluster::erasure::{Limit, UndoWindow};
+use conclave_cluster::erasure::UndoWindow;
+use conclave_meta::Limit;
 use conclave_muc::{ClockGaps, ClockTime};
 use conclave_preload::{Clock, Orders};
 use conclave_testkit::mock_bucket::MockBucket;

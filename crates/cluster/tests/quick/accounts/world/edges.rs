@@ -8,7 +8,8 @@ use conclave_cluster::edge::{Bounce, EdgeOutput, PATIENCE_MS, Undelivered};
 use conclave_cluster::home::JobResult;
 use conclave_cluster::replica::Subscription;
 use conclave_cluster::wire::delivery::{Subscribe, ToEdge, ToHome};
-use conclave_cluster::{Edge, EncodedFrame, Frame, Incarnation};
+use conclave_cluster::{Edge, EncodedFrame, Frame};
+use conclave_meta::Incarnation;
 use conclave_muc::Context;
 use conclave_xmpp::{FullJid, Session, Stanza};
 

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use conclave_accounts::features::messages::FiledMessage;
 use conclave_accounts::{AccountStep, SessionState, remote};
+use conclave_cluster::Replica;
 use conclave_cluster::home::{AccountRead, HomeOutput, HomeSettings, Job, JobResult, Notice, ReadJob, ReadResult};
-use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
 use conclave_cluster::shard::values;
 use conclave_cluster::wire::log;
-use conclave_cluster::{Incarnation, Replica};
+use conclave_meta::{FEATURE_LEVEL, Incarnation};
 use conclave_muc::archive::Archived;
 use conclave_xmpp::archive::{AccountMessage, InMemory, Retention};
 use conclave_xmpp::{Fragment, Stanza};

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
 use conclave_accounts::{Account, AccountChange, Accounts, Trashed};
+use conclave_cluster::ShardMap;
 use conclave_cluster::home::Directory;
-use conclave_cluster::meta::{Deletion, FullName, NameRecord, OpenDeletions, Team, TeamChange, TeamEdit, TeamId, Teams};
-use conclave_cluster::{Lives, ShardMap};
+use conclave_meta::{Deletion, FullName, Lives, NameRecord, OpenDeletions, Team, TeamChange, TeamEdit, TeamId, Teams};
 use conclave_xmpp::access::Sanctions;
 use conclave_xmpp::sasl::ITERATIONS_MIN;
 use conclave_xmpp::{BareJid, Credentials, Nick};

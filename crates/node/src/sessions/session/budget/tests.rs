@@ -1,5 +1,5 @@
 use conclave_cluster::home::HomeSettings;
-use conclave_cluster::meta::FEATURE_LEVEL;
+use conclave_meta::FEATURE_LEVEL;
 use conclave_muc::Service;
 use conclave_xmpp::backlog::{Amount, Backlog, Outgoing};
 use futures_util::FutureExt;

@@ -3,7 +3,7 @@ use std::path::Path;
 use conclave_accounts::Secret;
 use conclave_archive::Archive;
 use conclave_cluster::Shard;
-use conclave_cluster::meta::{Authority, MetaRequest, NewNode};
+use conclave_meta::{Authority, MetaRequest, NewNode};
 use conclave_raft::{NodeId, Restoring};
 
 use super::super::{BackupReader, BackupSection, Contents};

@@ -1,6 +1,6 @@
 //! The endpoints below `/groups`.
 
-use conclave_cluster::meta::{ApiRight, Team};
+use conclave_meta::{ApiRight, Team};
 use conclave_node::sessions::hub::teams::TeamReport;
 use conclave_xmpp::BareJid;
 use serde_json::json;

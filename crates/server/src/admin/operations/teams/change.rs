@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use conclave_cluster::delivery::teams::TeamQuery;
-use conclave_cluster::meta::{Meta, MetaRefusal, Team, TeamEdit, TeamId, TeamRefusal, TeamRequest};
+use conclave_meta::{Meta, MetaRefusal, Team, TeamEdit, TeamId, TeamRefusal, TeamRequest};
 use conclave_node::Node;
 use conclave_node::accounts::AccountError;
 use conclave_node::membership::MetaError;

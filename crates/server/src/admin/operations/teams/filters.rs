@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use conclave_accounts::Source;
-use conclave_cluster::meta::{Team, TeamEdit};
 use conclave_config::ErrorList;
+use conclave_meta::{Team, TeamEdit};
 use conclave_node::Node;
 use conclave_node::node::directory_rounds::groups::{Difference, try_filter};
 use conclave_xmpp::{BareJid, Feature};

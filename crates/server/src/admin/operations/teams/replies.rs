@@ -1,7 +1,7 @@
 //! Groups as the HTTP API and the commands show them.
 
 use conclave_cluster::delivery::teams::{REMAINING_MAX, RemainingAffiliation};
-use conclave_cluster::meta::Team;
+use conclave_meta::Team;
 use conclave_node::sessions::hub::teams::TeamReport;
 use conclave_xmpp::BareJid;
 use schemars::JsonSchema;

@@ -1,7 +1,7 @@
 //! The accounts in the trash.
 
 use conclave_accounts::{AccountRefusal, Trashed};
-use conclave_cluster::meta::ApiRight;
+use conclave_meta::ApiRight;
 use conclave_node::Node;
 use conclave_node::accounts::AccountError;
 use conclave_xmpp::{BareJid, Timestamp};

@@ -2,7 +2,7 @@
 
 use conclave_accounts::files::{FileAction, FileRecord, TrashCause};
 use conclave_cluster::delivery::trash::{TrashedFileLine, WantedFiles};
-use conclave_cluster::meta::ApiRight;
+use conclave_meta::ApiRight;
 use conclave_node::Node;
 use conclave_node::sessions::transfers::TrashPlace;
 use conclave_xmpp::Feature;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use conclave_cluster::delivery::teams::TeamQuery;
-use conclave_cluster::meta::{ApiRight, Meta, MetaRefusal, Team, TeamId, TeamRefusal, TeamRequest, TrashedTeam};
+use conclave_meta::{ApiRight, Meta, MetaRefusal, Team, TeamId, TeamRefusal, TeamRequest, TrashedTeam};
 use conclave_node::Node;
 use conclave_node::membership::MetaError;
 use conclave_node::sessions::hub::team_logins::HOMES_WAIT_MAX;

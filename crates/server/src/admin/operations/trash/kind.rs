@@ -1,6 +1,6 @@
 //! What a kind of item must provide, so that the trash can list, find, undo and erase it.
 
-use conclave_cluster::meta::ApiRight;
+use conclave_meta::ApiRight;
 use conclave_node::Node;
 
 use super::{PAGE_ITEMS, TrashLine};

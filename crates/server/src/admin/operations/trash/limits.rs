@@ -1,7 +1,7 @@
 //! The data that a lowered limit or a wrong clock hides.
 
-use conclave_cluster::erasure::{AS_ARCHIVE, HoldCause, Limit};
-use conclave_cluster::meta::ApiRight;
+use conclave_cluster::erasure::HoldCause;
+use conclave_meta::{AS_ARCHIVE, ApiRight, Limit};
 use conclave_node::Node;
 use conclave_node::storage::erasure::{LISTED_LIMITS, Overdue};
 

@@ -3,9 +3,8 @@
 use std::fmt;
 
 use conclave_cluster::delivery::trash::{self, TrashAnswer, TrashOutcome, TrashRequest};
-use conclave_cluster::erasure::Limit;
-use conclave_cluster::meta::ApiRight;
 use conclave_cluster::shard::trash::EndCause;
+use conclave_meta::{ApiRight, Limit};
 use conclave_muc::moving::{gains, list_items};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::Node;

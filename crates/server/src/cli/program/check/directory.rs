@@ -3,8 +3,8 @@
 use std::os::unix::net::SocketAddr;
 use std::path::Path;
 
-use conclave_cluster::meta::ServiceSettings;
 use conclave_config::{Member, ServiceTerms, Settings};
+use conclave_meta::ServiceSettings;
 use conclave_node::storage::space;
 use rustix::fs::statvfs;
 

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use conclave_cluster::meta::{FEATURE_LEVEL_MIN, ServiceSettings};
 use conclave_config::Settings;
+use conclave_meta::{FEATURE_LEVEL_MIN, ServiceSettings};
 use conclave_node::membership::{raft_dir, too_old};
 
 use super::Findings;
