@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use conclave_cluster::shard::map::ShardMap;
-use conclave_server::admin::cluster::{ClusterStatus, NodeStands};
+use conclave_daemon::admin::cluster::{ClusterStatus, NodeStands};
 use conclave_xmpp::BareJid;
 
 use super::doors::Doors;

@@ -60,9 +60,9 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use conclave_daemon::admin::cluster::ClusterStatus;
+use conclave_daemon::admin::rooms::RoomShown;
 use conclave_preload::Orders;
-use conclave_server::admin::cluster::ClusterStatus;
-use conclave_server::admin::rooms::RoomShown;
 use rustix::process::Pid;
 use tempfile::TempDir;
 

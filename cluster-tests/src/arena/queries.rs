@@ -8,14 +8,14 @@ use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::time::Duration;
 
-use conclave_server::admin::cluster::{ClusterHealth, ClusterStatus};
-use conclave_server::admin::operations::accounts::UserList;
-use conclave_server::admin::operations::cluster::GetClusterStatus;
-use conclave_server::admin::operations::rooms::RoomShow;
-use conclave_server::admin::operations::upkeep::GetStatus;
-use conclave_server::admin::rooms::RoomShown;
-use conclave_server::admin::safe_stop::{DrainWhenSafe, Drains};
-use conclave_server::admin::{NodeStatus, Response, SocketRequest, socket};
+use conclave_daemon::admin::cluster::{ClusterHealth, ClusterStatus};
+use conclave_daemon::admin::operations::accounts::UserList;
+use conclave_daemon::admin::operations::cluster::GetClusterStatus;
+use conclave_daemon::admin::operations::rooms::RoomShow;
+use conclave_daemon::admin::operations::upkeep::GetStatus;
+use conclave_daemon::admin::rooms::RoomShown;
+use conclave_daemon::admin::safe_stop::{DrainWhenSafe, Drains};
+use conclave_daemon::admin::{NodeStatus, Response, SocketRequest, socket};
 use conclave_testkit::net;
 
 /// A healthy node answers within milliseconds, and a node that cannot reach the others says so after 2 s. If a node is silent for

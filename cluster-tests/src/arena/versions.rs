@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use conclave_server::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
+use conclave_daemon::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
 
 use super::program::Program;
 use super::{Arena, Node};

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use conclave_server::admin::cluster::{ClusterHealth, ClusterStatus};
-use conclave_server::admin::rooms::RoomShown;
+use conclave_daemon::admin::cluster::{ClusterHealth, ClusterStatus};
+use conclave_daemon::admin::rooms::RoomShown;
 use conclave_xmpp::sasl::ITERATIONS_MIN;
 use rcgen::generate_simple_self_signed;
 use tokio::time::sleep;

@@ -7,9 +7,9 @@ use std::path::Path;
 use std::process::Command;
 use std::{fs, thread};
 
+use conclave_daemon::admin::client::AdminClient;
+use conclave_daemon::admin::operations::upkeep::GetStatus;
 use conclave_scansion::stream::{Incoming, IncomingStream};
-use conclave_server::admin::client::AdminClient;
-use conclave_server::admin::operations::upkeep::GetStatus;
 use conclave_testkit::net;
 use conclave_xmpp::component::handshake;
 use conclave_xmpp::{Element, ns};

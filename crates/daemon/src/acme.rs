@@ -17,7 +17,7 @@ use conclave_meta::{AcmeNames, AcmeTarget, Meta};
 
 use crate::upload_host::https_host;
 
-pub(crate) use ca::Ca;
+pub use ca::Ca;
 pub(crate) use record::Record;
 
 /// The CA and the names that the settings call for.

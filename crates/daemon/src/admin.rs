@@ -1,8 +1,10 @@
 //! Administration of a running node through a Unix socket: each request and each response is one line of JSON.
 //!
 //! The socket is in the node's directory, and only the node's user can open it. A program that can open it may do everything.
+//! `api` offers the same operations over HTTP.
 
 pub mod addresses;
+pub(crate) mod api;
 pub(crate) mod archive_limit;
 pub mod backup;
 pub mod call;
@@ -16,22 +18,19 @@ mod error;
 pub mod events;
 mod feed;
 pub mod identity;
-pub mod listener;
+pub(crate) mod listener;
 pub mod message_json;
-pub(crate) mod node_command;
 pub mod node_states;
 mod operation;
 pub mod operations;
 mod outputs;
-pub(crate) mod pages;
+pub mod pages;
 mod prefix;
 mod protocol;
 pub mod room_actions;
 pub mod rooms;
 mod rooms_of_node;
 pub mod safe_stop;
-#[cfg(test)]
-pub(crate) mod scripted_node;
 pub mod startup;
 #[cfg(test)]
 mod tests;
@@ -45,8 +44,8 @@ pub(crate) use changes::Audit;
 pub use effect::Effect;
 pub use error::{AdminError, AdminResult, Reason};
 pub use feed::event_json::EventJson;
-pub use operation::Request;
-pub(crate) use operation::{AdminContext, Operation, Query, Target};
+pub(crate) use operation::Query;
+pub use operation::{AdminContext, Operation, Request, Target};
 pub use operations::AdminRequest;
 pub use operations::upkeep::NodeStatus;
 pub use outputs::{Accepted, Done, Exported, NewToken, Obeyed, RoomChanged};

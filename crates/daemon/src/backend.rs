@@ -2,8 +2,8 @@
 
 pub(crate) mod alarms;
 mod pauses;
-pub(crate) mod question_json;
-pub(crate) mod signing;
+pub mod question_json;
+pub mod signing;
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -29,7 +29,7 @@ const CALL_MAX: Duration = Duration::from_millis(VERDICT_MS_MAX).saturating_add(
 
 /// All clones share their connections.
 #[derive(Clone)]
-pub(crate) struct Backend {
+pub struct Backend {
     endpoint: Arc<Endpoint>,
     secrets: Arc<LiveFile<Secrets>>,
     failures: Arc<Mutex<Failures>>,

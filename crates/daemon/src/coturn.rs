@@ -56,7 +56,7 @@ pub(crate) fn is_public(address: IpAddr) -> bool {
 }
 
 /// This machine's private address, if it reaches the public address `public` through NAT.
-pub(crate) fn address_behind_nat(public: IpAddr) -> Option<IpAddr> {
+pub fn address_behind_nat(public: IpAddr) -> Option<IpAddr> {
     source_towards(public).ok().filter(|source| is_public(public) && !is_public(*source))
 }
 
@@ -73,7 +73,7 @@ pub(crate) fn any_address_like(other: IpAddr) -> SocketAddr {
 }
 
 /// Whether coturn asks for a password with this configuration. With Debian's, it does not.
-pub(crate) fn requires_password(config: &str) -> bool {
+pub fn requires_password(config: &str) -> bool {
     let has = |key| config.lines().any(|line| option(line).key == key);
     ["lt-cred-mech", "use-auth-secret", SECRET_KEY, "user"].into_iter().any(has) && !has("no-auth")
 }
@@ -120,7 +120,7 @@ impl Relay {
     }
 
     /// The relay that the text of a `turnserver.conf` describes.
-    pub(crate) fn of_config(config: &str) -> Relay {
+    pub fn of_config(config: &str) -> Relay {
         let values = |key| config.lines().map(option).filter(move |option| option.key == key).map(|option| option.value);
         let address = |local| {
             let mapped = values("external-ip").filter_map(RelayAddress::parse).find(|address| address.local == local);
@@ -130,7 +130,7 @@ impl Relay {
     }
 
     /// The same relay, at the machine's own addresses.
-    pub(crate) fn without_nat(&self) -> Relay {
+    pub fn without_nat(&self) -> Relay {
         let direct = |address: &RelayAddress| RelayAddress { public: address.local, local: address.local };
         Relay { addresses: self.addresses.iter().map(direct).collect() }
     }
@@ -177,7 +177,7 @@ impl Relay {
     }
 
     /// An existing `turnserver.conf`, with this relay's addresses and this secret. All other lines stay.
-    pub(crate) fn updated_config(&self, config: &str, secret: &str) -> String {
+    pub fn updated_config(&self, config: &str, secret: &str) -> String {
         let mut lines: Vec<String> = config.lines().map(str::to_owned).collect();
 
         let secret_line = format!("{SECRET_KEY}={secret}");

@@ -1,13 +1,13 @@
-//! The HTTP listener for monitoring: `/metrics`, `/healthz` and `/readyz` for programs, and a status page at `/`.
+//! Listens for HTTP, and serves pages: the console's files, the challenges of ACME, and monitoring. `admin::api` has the API.
 //!
-//! Each connection serves one request and times out after five seconds. The listener has no authentication and no TLS, so only
-//! the monitoring system should be able to reach its address.
+//! Monitoring has `/metrics`, `/healthz` and `/readyz` for programs, and a status page at `/`. Each connection serves one request
+//! and times out after five seconds. That listener has no authentication and no TLS, so only the monitoring system should be able
+//! to reach its address.
 
-pub(crate) mod api;
 mod board;
 pub(crate) mod challenges;
-pub(crate) mod console;
-pub(crate) mod listener;
+pub mod console;
+pub mod listener;
 mod page;
 #[cfg(test)]
 mod tests;
@@ -80,11 +80,11 @@ fn checked(outcome: Result<String, String>, otherwise: StatusCode) -> Response<F
     }
 }
 
-pub(crate) fn text(status: StatusCode, text: String) -> Response<Full<Bytes>> {
+pub fn text(status: StatusCode, text: String) -> Response<Full<Bytes>> {
     answer(status, "text/plain; charset=utf-8", text)
 }
 
-pub(crate) fn html(page: &'static str, policy: &'static str) -> Response<Full<Bytes>> {
+pub fn html(page: &'static str, policy: &'static str) -> Response<Full<Bytes>> {
     let mut response = answer(StatusCode::OK, "text/html; charset=utf-8", page);
     let headers = response.headers_mut();
     headers.insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static(policy));
@@ -93,7 +93,7 @@ pub(crate) fn html(page: &'static str, policy: &'static str) -> Response<Full<By
     response
 }
 
-pub(crate) fn answer(status: StatusCode, kind: &'static str, text: impl Into<Bytes>) -> Response<Full<Bytes>> {
+pub fn answer(status: StatusCode, kind: &'static str, text: impl Into<Bytes>) -> Response<Full<Bytes>> {
     let mut response = Response::new(Full::new(text.into()));
     *response.status_mut() = status;
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(kind));

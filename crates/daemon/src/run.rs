@@ -1,19 +1,19 @@
 //! Starts, runs and stops one node.
 
-pub(crate) mod certificate;
-pub(crate) mod data_directory;
+pub mod certificate;
+pub mod data_directory;
 mod dependencies;
-pub mod drain;
+pub(crate) mod drain;
 mod error;
-pub mod health;
-pub(crate) mod huge_pages;
-pub(crate) mod memory;
-pub(crate) mod mounts;
-pub mod notify;
+pub(crate) mod health;
+pub mod huge_pages;
+pub mod memory;
+pub mod mounts;
+pub(crate) mod notify;
 pub mod open_files;
 mod parts;
 mod relays;
-pub(crate) mod root_certificates;
+pub mod root_certificates;
 mod signals;
 
 use std::fmt::Display;
@@ -48,16 +48,15 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::{info, warn};
 
+use crate::admin::api;
 use crate::admin::listener::SocketFile;
 use crate::admin::startup::Early;
 use crate::backend::Backend;
-use crate::http::{self, api};
 use crate::run::health::{Health, StartStage};
-use crate::{acme, admin, restart};
+use crate::{acme, admin, http, restart};
 use signals::{closed, stdin_pipe};
 
-pub(crate) use error::LOW_PORTS_ADVICE;
-pub use error::StartError;
+pub use error::{LOW_PORTS_ADVICE, StartError};
 pub use signals::Signals;
 
 /// How long a starting node waits until every shard has a home. It then accepts clients anyway; requests to a shard without a
@@ -405,4 +404,4 @@ async fn listen_for_peers(
 }
 
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;

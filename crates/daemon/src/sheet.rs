@@ -14,9 +14,9 @@ use csv::{ReaderBuilder, StringRecord};
 const DELIMITERS: [u8; 4] = *b",;\t|";
 
 /// The headings of login names. An earlier one wins, because "name" beside "username" is the person's.
-pub(crate) const NAME: [&str; 7] = ["jid", "username", "login", "account", "user", "uid", "name"];
+pub const NAME: [&str; 7] = ["jid", "username", "login", "account", "user", "uid", "name"];
 
-pub(crate) const FULL_NAME: [&str; 2] = ["fullname", "displayname"];
+pub const FULL_NAME: [&str; 2] = ["fullname", "displayname"];
 
 /// What spreadsheets save for a wrong formula. The first is the usual one, and the last four are its translations.
 const FORMULA_ERRORS: [&str; 11] =
@@ -32,10 +32,10 @@ const TITLE_LINES_MAX: usize = 100;
 const FILE_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
 /// A CSV text in which each line ends with a line feed.
-pub(crate) struct Sheet(String);
+pub struct Sheet(String);
 
 /// A line that may be the header.
-pub(crate) struct Header {
+pub struct Header {
     pub line: usize,
     pub cells: StringRecord,
     /// The letters and digits of each cell, in lower case, without the remarks of Google Workspace.
@@ -43,7 +43,7 @@ pub(crate) struct Header {
     delimiter: u8,
 }
 
-pub(crate) struct Record<'a> {
+pub struct Record<'a> {
     pub cells: StringRecord,
     /// The record as the file has it.
     pub raw: &'a str,
@@ -149,7 +149,7 @@ fn heading(cell: &str) -> String {
 }
 
 /// Reads and decodes a file, or standard input for `-`.
-pub(crate) fn read(path: &Path) -> Result<String, String> {
+pub fn read(path: &Path) -> Result<String, String> {
     let mut bytes = Vec::new();
     let mut fill = |from: &mut dyn Read| from.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes);
     let count =
@@ -166,7 +166,7 @@ pub(crate) fn read(path: &Path) -> Result<String, String> {
 }
 
 /// Fails if the cell no longer has the text that a person has entered. `what` names it in the error.
-pub(crate) fn check_intact(what: &str, cell: &str) -> Result<(), String> {
+pub fn check_intact(what: &str, cell: &str) -> Result<(), String> {
     if cell.contains(char::REPLACEMENT_CHARACTER) {
         Err(format!("{what} is not in UTF-8; save the sheet as \"CSV UTF-8\""))
     } else if is_converted(cell) {

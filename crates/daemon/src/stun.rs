@@ -35,7 +35,7 @@ const RESPONSE_BYTES_MAX: usize = 1500;
 
 /// Where a server has answered.
 #[derive(PartialEq, Eq, Debug)]
-pub(crate) enum Reached {
+pub enum Reached {
     AsNamed,
     /// At this machine's own address. Many routers do not forward from inside to their public address.
     BehindNat {
@@ -51,7 +51,7 @@ enum Answer {
 }
 
 /// The error says what the server does, and has no subject.
-pub(crate) async fn probe(server: &IceServer) -> Result<Reached, String> {
+pub async fn probe(server: &IceServer) -> Result<Reached, String> {
     let named = lookup_host((server.host(), server.port())).await.map_err(|cause| format!("has no address ({cause})"))?;
     let mut candidates: Vec<_> = named.map(|address| (address, Reached::AsNamed)).collect();
     if let Ok(public) = server.host().parse()

@@ -1,17 +1,17 @@
 //! Makes text from users or other machines safe to print. Unescaped text could forge lines, move the cursor or reverse the text
 //! direction.
 
-pub(crate) use conclave_node::telemetry::logging::escaped;
+pub use conclave_node::telemetry::logging::escaped;
 use conclave_node::telemetry::logging::is_control;
 
 /// Escapes `text` and appends a line feed, so that it prints as exactly one line.
-pub(crate) fn line(text: &str) -> String {
+pub fn line(text: &str) -> String {
     escaped(text) + "\n"
 }
 
 /// Escapes the control characters that JSON permits unescaped, such as U+009B. They occur only inside strings, so the JSON value
 /// does not change.
-pub(crate) fn json(text: &str) -> String {
+pub fn json(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for character in text.chars() {
         if is_control(character) && character != '\n' {

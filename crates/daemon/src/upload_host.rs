@@ -13,7 +13,7 @@ use tracing::warn;
 pub(crate) const SETTING: &str = "files_url";
 
 /// The warning for a node with these settings. `covers` says whether its certificate is valid for a host.
-pub(crate) fn warning(settings: &Settings, files_url: &str, covers: impl Fn(&str) -> bool) -> Option<String> {
+pub fn warning(settings: &Settings, files_url: &str, covers: impl Fn(&str) -> bool) -> Option<String> {
     // The cluster orders a certificate for that host, and reports a failure itself.
     if settings.acme_directory.is_some() {
         return None;

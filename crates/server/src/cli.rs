@@ -34,10 +34,10 @@ pub mod user;
 use std::error::Error;
 use std::io::Write;
 
+use conclave_daemon::admin::call::{CliError, obey};
+use conclave_daemon::admin::operations::upkeep::Reload;
 use tokio::runtime::Runtime;
 
-use crate::admin::call::{CliError, obey};
-use crate::admin::operations::upkeep::Reload;
 use crate::dev;
 use crate::drill::demo;
 use args::Command;

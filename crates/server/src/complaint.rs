@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::io::{self, Write};
 
-use crate::terminal;
+use conclave_daemon::terminal;
 
 /// Writes a message to standard error. A write error is ignored, because there is no other place to report it.
 pub(crate) fn complain(what: &dyn Display) {

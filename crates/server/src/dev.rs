@@ -22,13 +22,13 @@ use std::path::{Path, PathBuf};
 use std::pin::pin;
 
 use conclave_config::{Need, variable_of};
+use conclave_daemon::http::console;
+use conclave_daemon::run::{Signals, data_directory};
 use conclave_node::tasks;
 use futures_util::future::{OptionFuture, join_all, select_all, try_join_all};
 use rustix::fs::{FlockOperation, flock};
 
 use crate::args::DevArgs;
-use crate::http::console;
-use crate::run::{Signals, data_directory};
 use balancer::{Backend, Balancer};
 use members::NodeLayout;
 use node::{Launcher, Node};
@@ -53,7 +53,7 @@ const PASSWORD: &str = "password";
 /// The default log filter of the nodes. It omits what `conclave dev` reports itself, and warnings that do not apply to a cluster
 /// on one machine.
 const LOG: &str = "warn,conclave_raft::node=error,conclave_raft::transport=error,\
-    conclave_node::membership=error,conclave_server::run::open_files=error";
+    conclave_node::membership=error,conclave_daemon::run::open_files=error";
 
 /// The log filter for nodes that are stopping.
 const LOG_QUIET: &str = "error";

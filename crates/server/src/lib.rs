@@ -1,25 +1,14 @@
-//! The program: its arguments and commands, administration, HTTP, and one node from its start to its end.
+//! The program: its arguments and commands, and the local clusters of `dev`, `demo` and `drill`. The node that it runs is in
+//! `conclave_daemon`.
 
-mod acme;
-pub mod admin;
-pub mod args;
-mod backend;
+mod args;
 pub mod cli;
 mod complaint;
-pub mod coturn;
 pub mod dev;
 mod drill;
-pub mod http;
-mod open_rooms;
-mod restart;
-pub mod run;
-pub mod sheet;
-mod stun;
-mod terminal;
-mod upload_host;
-
-pub use backend::question_json::question as question_json;
-
-/// A busy node spends an eighth of its CPU time in glibc's allocator. This one is set in the library, so that tests use it too.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+#[cfg(test)]
+#[path = "../../daemon/src/fixtures.rs"]
+mod fixtures;
+mod node_command;
+#[cfg(test)]
+mod scripted_node;

@@ -2,8 +2,8 @@
 
 use std::net::Ipv6Addr;
 
-use super::call::CliError;
-use super::cluster::NodeLine;
+use conclave_daemon::admin::call::CliError;
+use conclave_daemon::admin::cluster::NodeLine;
 
 /// Substitutes the node's number and address into a shell command. The address is untrusted: it comes from another machine's
 /// settings.
@@ -31,12 +31,14 @@ fn plain_host(address: &str) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
+    use conclave_daemon::admin::cluster::NodeStands;
+
     use super::*;
-    use crate::admin::cluster::NodeStands;
+    use crate::fixtures;
 
     #[test]
     fn a_command_gets_the_node_s_name_and_no_more() {
-        let node = |peer: &str| NodeLine { peer: peer.to_owned(), ..NodeLine::for_tests(2, NodeStands::Serving) };
+        let node = |peer: &str| NodeLine { peer: peer.to_owned(), ..fixtures::node(2, NodeStands::Serving) };
         let filled =
             |peer: &str| filled_in("ssh {host} restart {node} # {address}", &node(peer)).map_err(|error| error.to_string());
         assert_eq!(filled("db2.example.org:7400").unwrap(), "ssh db2.example.org restart 2 # db2.example.org:7400");

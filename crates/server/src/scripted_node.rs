@@ -5,8 +5,8 @@ use std::os::unix::net::UnixListener;
 use std::path::Path;
 use std::pin::Pin;
 
-use super::operations::audit::Introduce;
-use super::{Accepted, AdminRequest, Line, SocketRequest, socket};
+use conclave_daemon::admin::operations::audit::Introduce;
+use conclave_daemon::admin::{Accepted, AdminRequest, Line, SocketRequest, socket};
 
 /// Serves an admin socket in `dir`, one connection at a time, until the test process exits. `answer` makes each response.
 pub(crate) fn serve(dir: &Path, answer: impl Fn(AdminRequest) -> Pin<Box<dyn Future<Output = Line>>> + Send + 'static) {

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use conclave_server::admin::cluster::{ClusterStatus, GroupLine};
+use conclave_daemon::admin::cluster::{ClusterStatus, GroupLine};
 
 use super::class::Class;
 use super::fault::{BACK_MAX, Fault, Scene};

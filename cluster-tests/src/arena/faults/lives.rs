@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use conclave_server::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
+use conclave_daemon::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
 
 use super::class::Class;
 use super::fault::{BACK_MAX, Fault, Scene};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use conclave_server::admin::cluster::{NodeLine, NodeStands};
+use conclave_daemon::admin::cluster::{NodeLine, NodeStands};
 
 use super::class::Class;
 use super::fault::{BACK_MAX, Fault, MAJORITY, Scene};

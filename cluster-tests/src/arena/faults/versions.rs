@@ -1,6 +1,6 @@
 //! A node changes its program: it ends, and comes back with another version, as in an upgrade or on the way back from one.
 
-use conclave_server::admin::cluster::NodeStands;
+use conclave_daemon::admin::cluster::NodeStands;
 
 use super::fault::{BACK_MAX, Fault, Scene};
 use super::victims::other_victims;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use conclave_server::admin::cluster::{ClusterStatus, GroupLine};
+use conclave_daemon::admin::cluster::{ClusterStatus, GroupLine};
 
 use super::console::{COMMAND_MAX, PATIENCE, POLL_PAUSE};
 use super::ledger::{Duty, Kind};

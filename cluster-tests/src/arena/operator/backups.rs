@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::fs;
 
+use conclave_daemon::admin::identity::IdentitySummary;
 use conclave_meta::REPLICAS;
-use conclave_server::admin::identity::IdentitySummary;
 use tempfile::TempDir;
 
 use super::console::poll;

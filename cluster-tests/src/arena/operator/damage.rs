@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::FileExt;
 
-use conclave_server::admin::cluster::ClusterStatus;
+use conclave_daemon::admin::cluster::ClusterStatus;
 
 use super::Finding;
 use super::disks::Location;

@@ -1,7 +1,7 @@
 //! Faults of nodes and links. A lasting one comes only if every group keeps a majority without its victim.
 
+use conclave_daemon::admin::cluster::{ClusterStatus, GroupLine, NodeStands};
 use conclave_meta::REPLICAS;
-use conclave_server::admin::cluster::{ClusterStatus, GroupLine, NodeStands};
 
 use super::Finding;
 use super::console::poll;

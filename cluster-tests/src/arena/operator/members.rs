@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 
+use conclave_daemon::admin::cluster::NodeStands;
 use conclave_preload::LimitedVolume;
-use conclave_server::admin::cluster::NodeStands;
 
 use super::console::{Outcome, poll};
 use super::plan::{Impairment, Target};

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
+use conclave_daemon::admin::cluster::ClusterStatus;
 use conclave_meta::REPLICAS;
-use conclave_server::admin::cluster::ClusterStatus;
 
 use super::SHARDS;
 use super::console::poll;

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use conclave_server::admin::cluster::ClusterStatus;
+use conclave_daemon::admin::cluster::ClusterStatus;
 use conclave_testkit::mock_bucket::MockBucket;
 
 use super::backups::Backup;

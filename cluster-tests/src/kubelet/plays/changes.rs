@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use conclave_server::admin::cluster::ClusterStatus;
+use conclave_daemon::admin::cluster::ClusterStatus;
 use tokio::time::sleep;
 
 use crate::judge::Event;

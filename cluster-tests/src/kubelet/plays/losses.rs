@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use conclave_server::admin::cluster::ClusterHealth;
+use conclave_daemon::admin::cluster::ClusterHealth;
 use tokio::time::sleep;
 
 use crate::kubelet::account::PlayFigures;

@@ -2,6 +2,7 @@
 
 use conclave_cluster::feed::{self, ShardPage};
 use conclave_cluster::home::{Consulting, FeedRead, Job, JobResult, VERDICT_MS_MAX};
+use conclave_daemon::backend::question_json;
 use conclave_muc::BackendSettings;
 use conclave_muc::consent::{Assignment, NoVerdict, Verdict};
 
@@ -103,8 +104,7 @@ impl Running {
             }
             Outcome::Settings { epoch, settings } => JobResult::ConfirmSettings { epoch, settings, entry_rules: None },
             Outcome::Answer { asked, since, answer } => {
-                let question =
-                    serde_json::from_str(&conclave_server::question_json(&asked.question)).expect("a question is JSON");
+                let question = serde_json::from_str(&question_json::question(&asked.question)).expect("a question is JSON");
                 context.record(BackendEvent::Answered { question, since: since * 1000, answer });
                 if let Some(hazard) = hazard(answer, self.ends_at - since) {
                     context.meet(hazard);

@@ -7,8 +7,8 @@ use conclave_cluster::Shard;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::feed::{FeedContent, FeedQuery, FeedStart, PAGE_BYTES_MAX, PAGE_EVENTS_MAX, ShardCursor, ShardPage};
+use conclave_daemon::admin::EventJson;
 use conclave_muc::events::{Event, EventKinds};
-use conclave_server::admin::EventJson;
 use conclave_xmpp::BareJid;
 use serde_json::json;
 

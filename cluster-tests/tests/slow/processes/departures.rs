@@ -1,7 +1,7 @@
 //! Accounts that are deleted while nodes die, and new accounts with the same names.
 
 use cluster_tests::traffic::client::{SERVICE, codes, is_presence_of, is_unavailable};
-use conclave_server::admin::cluster::NodeStands;
+use conclave_daemon::admin::cluster::NodeStands;
 use conclave_xmpp::ns;
 
 use super::three;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use cluster_tests::arena::wait::awaited;
 use cluster_tests::traffic::client::{SERVICE, is_presence_of, is_unavailable, stanza};
 use cluster_tests::{ClusterClient, Event, History, HistoryLine, ProcessCluster};
-use conclave_server::admin::cluster::NodeStands;
+use conclave_daemon::admin::cluster::NodeStands;
 use conclave_xmpp::Element;
 
 use super::talk::{HISTORY_MAX, SPEAKERS, Talking};

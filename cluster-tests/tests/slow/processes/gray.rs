@@ -3,9 +3,9 @@
 use cluster_tests::ProcessCluster;
 use cluster_tests::arena::passage::Passage;
 use cluster_tests::arena::wait::{awaited, awaited_while};
-use conclave_server::admin::client::AdminClient;
-use conclave_server::admin::cluster::NodeLine;
-use conclave_server::admin::safe_stop::DrainWhenSafe;
+use conclave_daemon::admin::client::AdminClient;
+use conclave_daemon::admin::cluster::NodeLine;
+use conclave_daemon::admin::safe_stop::DrainWhenSafe;
 
 use super::three;
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cluster_tests::traffic::client::{SERVICE, error_of, is_error, is_groupchat};
 use cluster_tests::{ClusterClient, ProcessCluster};
-use conclave_server::admin::cluster::{ClusterHealth, ClusterStatus, NodeStands};
+use conclave_daemon::admin::cluster::{ClusterHealth, ClusterStatus, NodeStands};
 use conclave_xmpp::{Element, ns};
 use tokio::sync::watch;
 

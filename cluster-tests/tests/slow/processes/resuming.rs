@@ -10,8 +10,8 @@ use cluster_tests::traffic::client::{
 };
 use cluster_tests::{ClusterClient, ProcessCluster};
 use conclave_client::ConnectionError;
+use conclave_daemon::admin::cluster::{NodeLine, NodeStands};
 use conclave_node::ticks::wall_clock;
-use conclave_server::admin::cluster::{NodeLine, NodeStands};
 use conclave_testkit::assert_fails_with;
 use conclave_xmpp::{Element, Timestamp, ns};
 use tokio::runtime::{Handle, Runtime};

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use cluster_tests::ClusterClient;
 use cluster_tests::arena::wait::LIMIT;
 use cluster_tests::traffic::client::{error_of, is_error, stanza};
-use conclave_server::admin::cluster::NodeStands;
+use conclave_daemon::admin::cluster::NodeStands;
 use conclave_xmpp::{Element, ns};
 
 use super::three;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cluster_tests::traffic::client::{SERVICE, error_of, is_error, is_presence_of, is_subject};
 use cluster_tests::{ClusterClient, ProcessCluster};
-use conclave_server::admin::cluster::{ClusterStatus, NodeStands};
+use conclave_daemon::admin::cluster::{ClusterStatus, NodeStands};
 use tokio::time::Instant;
 
 use super::restart::kill_and_restart_all;

@@ -1,5 +1,5 @@
-//! The arrows between the crates, and between the folders of `node` and of `server`. The former are read from the manifests
-//! and `Cargo.lock`, because `cargo metadata` would need the network.
+//! The arrows between the crates, and between the folders of `node`, `daemon` and `server`. The former are read from the
+//! manifests and `Cargo.lock`, because `cargo metadata` would need the network.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -89,8 +89,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "cluster-tests",
         &[
-            "accounts", "archive", "client", "cluster", "config", "meta", "muc", "node", "preload", "raft", "scansion", "server",
-            "testkit", "xmpp",
+            "accounts", "archive", "client", "cluster", "config", "daemon", "meta", "muc", "node", "preload", "raft", "scansion",
+            "server", "testkit", "xmpp",
         ],
     ),
     ("conclave-xmpp", &[]),
@@ -107,7 +107,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("conclave-files", &[]),
     ("conclave-raft", &["segments"]),
     ("conclave-client", &["xmpp"]),
-    ("conclave-fuzz", &["accounts", "cluster", "meta", "muc", "node", "server", "streams", "xmpp"]),
+    ("conclave-fuzz", &["accounts", "cluster", "daemon", "meta", "muc", "node", "server", "streams", "xmpp"]),
     ("conclave-load", &["accounts", "client", "cluster", "meta", "preload", "xmpp"]),
     ("conclave-scansion", &["client", "xmpp"]),
     (
@@ -115,9 +115,13 @@ const ARROWS: &[(&str, &[&str])] = &[
         &["accounts", "archive", "cluster", "config", "files", "logins", "meta", "muc", "raft", "segments", "xmpp"],
     ),
     ("conclave-streams", &["accounts", "cluster", "config", "meta", "muc", "node", "xmpp"]),
+    ("conclave-daemon", &["accounts", "cluster", "config", "logins", "meta", "muc", "node", "raft", "streams", "xmpp"]),
     (
         "conclave-server",
-        &["accounts", "client", "cluster", "config", "logins", "meta", "muc", "node", "raft", "scansion", "streams", "xmpp"],
+        &[
+            "accounts", "client", "cluster", "config", "daemon", "logins", "meta", "muc", "node", "raft", "scansion", "streams",
+            "xmpp",
+        ],
     ),
 ];
 
@@ -156,7 +160,7 @@ fn no_rule_of_a_room_is_in_a_crate_with_io() {
     // gRPC and raft have a `Status` of their own, so the room's is looked for by its path.
     let words = ["Affiliation::", "Role::", "muc::Status", "muc#admin", "muc#owner", "MUC_ADMIN", "MUC_OWNER"];
     let mut found = Vec::new();
-    let folders = ["node", "streams", "server"].map(|name| workspace().join("crates").join(name).join("src"));
+    let folders = ["node", "streams", "daemon", "server"].map(|name| workspace().join("crates").join(name).join("src"));
     for path in folders.iter().flat_map(|folder| sources(folder)) {
         let text = std::fs::read_to_string(&path).expect("sources are text");
         found.extend(words.iter().filter(|word| text.contains(**word)).map(|word| format!("{}: {word}", path.display())));
@@ -176,19 +180,20 @@ const NODE_LAYERS: &[&[&str]] = &[
     &["node", "Node", "lib"],
 ];
 
-/// The same for `server`. `admin` and `http` share a layer, because an operation has its route beside its handler.
-const SERVER_LAYERS: &[&[&str]] = &[
-    &["args", "coturn", "open_rooms", "sheet", "stun", "terminal", "upload_host"],
+/// The same for `daemon`.
+const DAEMON_LAYERS: &[&[&str]] = &[
+    &["args", "coturn", "fixtures", "http", "open_rooms", "sheet", "stun", "terminal", "upload_host"],
     &["acme"],
-    &["complaint", "restart"],
-    &["admin", "http"],
+    &["restart"],
+    &["admin"],
     &["backend"],
     &["run"],
-    &["dev"],
-    &["drill"],
-    &["cli"],
-    &["lib", "main"],
+    &["lib"],
 ];
+
+/// The same for `server`.
+const SERVER_LAYERS: &[&[&str]] =
+    &[&["args", "complaint", "fixtures", "node_command", "scripted_node"], &["dev"], &["drill"], &["cli"], &["lib", "main"]];
 
 #[test]
 fn a_folder_of_node_imports_only_lower_layers() {
@@ -197,9 +202,15 @@ fn a_folder_of_node_imports_only_lower_layers() {
 }
 
 #[test]
+fn a_folder_of_daemon_imports_only_lower_layers() {
+    let found = upward_imports("daemon", DAEMON_LAYERS);
+    assert!(found.is_empty(), "{found:#?}");
+}
+
+#[test]
 fn a_folder_of_server_imports_only_lower_layers() {
-    // The tests of the admin socket need a running node.
-    assert_eq!(upward_imports("server", SERVER_LAYERS), ["admin/tests.rs imports run"]);
+    let found = upward_imports("server", SERVER_LAYERS);
+    assert!(found.is_empty(), "{found:#?}");
 }
 
 /// A line for each import from a higher layer, in the crate with this folder name.

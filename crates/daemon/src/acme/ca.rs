@@ -32,7 +32,7 @@ const RESPONSE_BYTES_MAX: usize = 64 * 1024;
 pub(super) const POLLING: RetryPolicy = RetryPolicy::new().backoff(1.5).timeout(Duration::from_secs(90));
 
 #[derive(Clone)]
-pub(crate) struct Ca {
+pub struct Ca {
     directory: String,
     client: reqwest::Client,
 }

@@ -51,7 +51,8 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, info, warn};
 
-use super::listener::accept;
+use crate::http::console;
+use crate::http::listener::accept;
 use caller::Caller;
 use delays::Delays;
 use passwords::Passwords;
@@ -100,7 +101,7 @@ pub fn start(listener: TcpListener, node: &Arc<Node>, tls: Option<&watch::Receiv
 /// Serves the console of a node that waits for its cluster. Dropping this future closes the socket and its connections.
 pub async fn serve_console(listener: TcpListener, settings: &Settings, tls: Option<&watch::Receiver<Tls>>) {
     let Some(listener) = ApiListener::new(listener, settings, tls) else { return };
-    info!("while this node waits, it serves only the console on {}{}", listener.origin, super::console::PATH);
+    info!("while this node waits, it serves only the console on {}{}", listener.origin, console::PATH);
 
     let shutdown = CancellationToken::new();
     let _cancels_on_drop = shutdown.clone().drop_guard();

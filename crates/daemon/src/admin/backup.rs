@@ -67,7 +67,7 @@ impl BackupSpace {
 
 /// When a backup gets the uploaded files.
 #[derive(Clone, Copy)]
-pub(crate) enum Uploads {
+pub enum Uploads {
     Never,
     Always,
     Within(BackupSpace),

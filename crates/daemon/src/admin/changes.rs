@@ -11,7 +11,7 @@ const READ_PAUSE_MS: u64 = 3_600_000;
 
 /// Who gets a row for an operation, and the sentence that describes it. The sentence has no passwords and no message texts.
 #[derive(PartialEq, Eq, Debug)]
-pub(crate) enum Audit {
+pub enum Audit {
     Always(String),
     /// A token gets no row: an application does this all day, which would evict its other rows. A destruction is never routine.
     Routine(String),

@@ -93,7 +93,7 @@ impl AdminClient {
     }
 
     /// The raw connection, for a response that is followed by more data.
-    pub(crate) fn into_stream(self) -> BufReader<UnixStream> {
+    pub fn into_stream(self) -> BufReader<UnixStream> {
         self.stream
     }
 

@@ -20,7 +20,7 @@ use conclave_node::telemetry::about::NodeEvent;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::http::api::schema::Health;
+use crate::admin::api::schema::Health;
 pub use conclave_meta::survival::LAG_OF_EMPTY_MIN;
 pub use gray::ScoreFigures;
 pub use moves::{AwaitedMoves, MoveLine};
@@ -283,38 +283,6 @@ impl NodeLine {
     pub fn is_away(&self) -> bool {
         self.view().is_away()
     }
-
-    #[cfg(test)]
-    pub(crate) fn for_tests(node: u32, stands: NodeStands) -> NodeLine {
-        NodeLine {
-            node,
-            stands,
-            version: "0.1.0".to_owned(),
-            feature_level: conclave_meta::FEATURE_LEVEL_MIN,
-            incarnation: 1,
-            peer: format!("10.0.0.{node}:7400"),
-            clients_at: vec![format!("10.0.0.{node}:5222")],
-            http: None,
-            zone: None,
-            machine: None,
-            absent: false,
-            leaves_gradually: false,
-            figures: None,
-            inventory: None,
-        }
-    }
-}
-
-#[cfg(test)]
-impl ClusterStatus {
-    /// Builds a status for tests. `stands` gives the states of nodes 1, 2, 3 and so on. There is one shard. All nodes vote in
-    /// both meta and the shard, and node 1 leads both.
-    pub(crate) fn for_tests(stands: &[NodeStands]) -> ClusterStatus {
-        let nodes: Vec<NodeLine> = (1..).zip(stands).map(|(node, stands)| NodeLine::for_tests(node, *stands)).collect();
-        let voters: Vec<u32> = nodes.iter().map(|line| line.node).collect();
-        let groups = [None, Some(0)].map(|shard| GroupLine::for_tests(shard, Some(1), &voters, &[])).to_vec();
-        ClusterStatus::new("c".to_owned(), 1, conclave_meta::FEATURE_LEVEL_MIN, nodes, groups)
-    }
 }
 
 /// One Raft group: a shard, or meta.
@@ -371,13 +339,6 @@ impl GroupLine {
     /// stale.
     pub fn is_led(&self) -> bool {
         self.leader.is_some() && self.applied.is_some()
-    }
-
-    /// A group's status for tests. `behind` pairs each lagging node with the number of entries that it lacks.
-    #[cfg(test)]
-    pub(crate) fn for_tests(shard: Option<u16>, leader: Option<u32>, voters: &[u32], behind: &[(u32, u64)]) -> GroupLine {
-        let behind = behind.iter().map(|&(node, entries)| Behind { node, entries }).collect();
-        GroupLine { shard, leader, voters: voters.to_vec(), committed: Some(9), applied: Some(9), behind, ..Default::default() }
     }
 }
 

@@ -25,7 +25,7 @@ impl IdentitySummary {
 }
 
 /// Records that the node was removed from its cluster, so that commands do not mistake its exit for a crash.
-pub fn mark_removed(dir: &Path) -> io::Result<()> {
+pub(crate) fn mark_removed(dir: &Path) -> io::Result<()> {
     fs::write(file(dir, "removed"), "")
 }
 

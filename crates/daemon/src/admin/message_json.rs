@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::http::api::schema::ContentKindName;
+use crate::admin::api::schema::ContentKindName;
 
 /// A message of a room. Absent fields are left out.
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]

@@ -3,7 +3,7 @@
 
 pub(super) mod handovers;
 mod installed;
-pub(crate) mod parked;
+pub mod parked;
 pub(crate) mod readiness;
 pub(super) mod witness;
 
@@ -168,7 +168,7 @@ pub(super) async fn undrain(raft: &RaftNode, node: u32, incarnation: u32) -> Res
 }
 
 /// Asks each other node for up to `most` of its newest events. Returns the events, and the nodes for which the request failed.
-pub async fn gather_events(raft: &RaftNode, most: u32) -> (Vec<NodeEvent>, BTreeSet<u32>) {
+pub(crate) async fn gather_events(raft: &RaftNode, most: u32) -> (Vec<NodeEvent>, BTreeSet<u32>) {
     let send = async move |channel| StandingClient::new(channel).events(wire::EventsRequest { most }).await;
     let (mut all, mut missing) = (Vec::new(), BTreeSet::new());
     for (node, reply) in call_all(raft, &peer_ids(raft), ANSWER_MAX, send).await {

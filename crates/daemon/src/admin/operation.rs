@@ -15,7 +15,7 @@ pub trait Request: Send + Sync + Sized + 'static {
 }
 
 /// A request that changes something, or reads people's messages.
-pub(crate) trait Operation: Request {
+pub trait Operation: Request {
     /// It has no default, so that no change escapes the audit trail.
     fn audit(&self) -> Audit;
 
@@ -52,7 +52,7 @@ impl<Q: Query> Operation for Q {
     }
 }
 
-pub(crate) struct AdminContext<'a> {
+pub struct AdminContext<'a> {
     pub target: &'a dyn Target,
     pub actor: &'a Actor,
     /// `None` for a command.
@@ -74,7 +74,7 @@ impl AdminContext<'_> {
 }
 
 /// What admin requests operate on: a real node, or a test double with fake rooms or a fake cluster.
-pub(crate) trait Target: Sync {
+pub trait Target: Sync {
     fn node(&self) -> &Node;
 
     /// The login user that a command has named. Nobody has verified it.

@@ -63,8 +63,8 @@ use super::cluster::{ClusterStatus, Upgraded};
 use super::message_json::MessageJson;
 use super::rooms::{AffiliationLine, IdleRoomLine, ModerationLine, OccupantLine, RoomRow, RoomShown, UserRoomLine};
 use super::{Accepted, AdminError, Done, Exported, NewToken, Obeyed, Page, RoomChanged, backup, events, protocol, safe_stop};
-use crate::http::api::calls::Call;
-use crate::http::api::login;
+use crate::admin::api::calls::Call;
+use crate::admin::api::login;
 use teams::replies::{GroupLine, GroupShown};
 
 /// The size limit of a response with messages, a group or an export. The fullest account has a page of about 5 MiB, and JSON can

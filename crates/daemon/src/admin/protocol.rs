@@ -31,7 +31,7 @@ impl Refusal {
 }
 
 impl AdminError {
-    pub(crate) fn encode(self) -> Line {
+    pub fn encode(self) -> Line {
         Refusal::Refused { reason: self.reason, text: self.text }.encode()
     }
 }
@@ -115,7 +115,7 @@ macro_rules! requests {
         }
 
         impl AdminRequest {
-            pub(crate) fn answer(self, target: &dyn super::Target) -> futures_util::future::BoxFuture<'_, protocol::Line> {
+            pub fn answer(self, target: &dyn super::Target) -> futures_util::future::BoxFuture<'_, protocol::Line> {
                 match self {
                     $(Self::$name(_request) => protocol::requests!(@answer $($mode)? _request, target),)*
                 }

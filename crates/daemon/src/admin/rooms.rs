@@ -13,7 +13,7 @@ use super::operations::in_time;
 use super::pages::row;
 use super::room_actions::NotDone;
 use super::{AdminError, AdminResult, Effect, RoomChanged};
-use crate::http::api::schema::Affiliation;
+use crate::admin::api::schema::Affiliation;
 
 /// The rooms of the whole cluster, on all nodes.
 #[tonic::async_trait]

@@ -11,7 +11,7 @@ use super::operations::messages::RoomSay;
 use super::operations::rooms::RoomSet;
 use super::operations::upkeep::GetStatus;
 use super::*;
-use crate::run::tests::lone_node;
+use crate::fixtures::lone_node;
 
 /// Sends `said`, and reads until the node closes the connection.
 async fn conversation(directory: &Path, said: &[u8]) -> String {

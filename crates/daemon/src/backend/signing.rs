@@ -19,7 +19,7 @@ const SECRETS_MAX: usize = 8;
 const ADVICE: &str = "create one with: echo \"whsec_$(openssl rand -base64 32)\"";
 
 /// A request gets one signature for each secret, so that a receiver can change from one to the next.
-pub(crate) struct Secrets(Vec<Hmac<Sha256>>);
+pub struct Secrets(Vec<Hmac<Sha256>>);
 
 impl Secrets {
     /// An error names the setting or flag `key`, and quotes no secret.

@@ -33,7 +33,7 @@ impl<T> Board<T> {
     }
 
     /// The cluster's status, at most a second old. Concurrent callers wait for the same refresh.
-    pub(super) async fn now(&self) -> Arc<T> {
+    pub(crate) async fn now(&self) -> Arc<T> {
         let mut last = self.last.lock().await;
         if let Some((at, view)) = &*last
             && at.elapsed() < FRESH_MAX

@@ -10,7 +10,7 @@ use hyper::header::{CONTENT_TYPE, HeaderValue};
 
 use super::html;
 
-pub(crate) const PATH: &str = "/console/";
+pub const PATH: &str = "/console/";
 
 /// The content security policy. Trusted Types, without a policy that makes them, keep any string from becoming markup.
 const POLICY: &str = "default-src 'none'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; \
@@ -84,7 +84,7 @@ const FILES: &[File] = embed![
     "ui/wording.js",
 ];
 
-pub(super) fn router<S: Clone + Send + Sync + 'static>() -> Router<S> {
+pub(crate) fn router<S: Clone + Send + Sync + 'static>() -> Router<S> {
     let redirect = || async { Redirect::temporary(PATH) };
     let mut router = Router::new().route("/", get(redirect)).route("/console", get(redirect));
 

@@ -41,7 +41,7 @@ pub(super) const HEAD_BYTES_MAX: usize = 8 * 1024;
 pub(super) const HEADERS_MAX: usize = 32;
 
 /// What a listener serves.
-pub(crate) trait Routes: Send + Sync + 'static {
+pub trait Routes: Send + Sync + 'static {
     /// Names the listener in log messages.
     const PURPOSE: &'static str;
 
@@ -50,7 +50,7 @@ pub(crate) trait Routes: Send + Sync + 'static {
 }
 
 /// Serves `routes` until `shutdown`.
-pub(crate) async fn serve<R: Routes>(listener: TcpListener, routes: Arc<R>, shutdown: CancellationToken) {
+pub async fn serve<R: Routes>(listener: TcpListener, routes: Arc<R>, shutdown: CancellationToken) {
     let slots = ConnectionSlots::for_monitoring(CONNECTIONS_MAX, CONNECTIONS_PER_ADDRESS_MAX);
     let connection = |stream, _, slot| {
         let (routes, shutdown) = (routes.clone(), shutdown.clone());
@@ -102,7 +102,7 @@ impl OpenConnections {
 
 /// Accepts clients until `shutdown`, and spawns `connection` for each that `slots` admits. Logs call the listener `purpose`.
 /// The limit per address does not apply to `balancers`.
-pub(super) async fn accept<F: Future<Output = ()> + Send + 'static>(
+pub(crate) async fn accept<F: Future<Output = ()> + Send + 'static>(
     listener: TcpListener,
     slots: ConnectionSlots,
     balancers: Vec<Network>,

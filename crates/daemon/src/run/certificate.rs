@@ -16,7 +16,7 @@ use crate::http::challenges::ChallengeRoutes;
 use crate::http::listener;
 
 /// The certificate with which a node starts, before it has meta; `None` for a node without TLS.
-pub(crate) fn initial(settings: &Settings) -> Result<Option<Renewal>, StartError> {
+pub fn initial(settings: &Settings) -> Result<Option<Renewal>, StartError> {
     let domain = settings.domain.as_str();
     let renewal = match (&settings.certificate, &settings.acme_directory) {
         (Some(files), _) => Renewal::begin(files, domain),

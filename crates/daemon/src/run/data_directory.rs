@@ -10,7 +10,7 @@ use conclave_node::storage::{archives, files};
 const LEVELS_MAX: usize = 5;
 
 /// Changes nothing. Skips what is not the node's, such as `lost+found`.
-pub(crate) fn check(dir: &Path) -> Result<(), String> {
+pub fn check(dir: &Path) -> Result<(), String> {
     check_levels(dir, LEVELS_MAX)
 }
 
@@ -33,7 +33,7 @@ fn check_levels(dir: &Path, levels: usize) -> Result<(), String> {
 }
 
 /// `dir` if it exists, otherwise its nearest existing ancestor.
-pub(crate) fn nearest(dir: &Path) -> &Path {
+pub fn nearest(dir: &Path) -> &Path {
     dir.ancestors().find(|path| path.symlink_metadata().is_ok()).unwrap_or(Path::new("."))
 }
 

@@ -32,7 +32,7 @@ pub enum StartError {
     Failed(String),
 }
 
-pub(crate) const LOW_PORTS_ADVICE: &str = ". Ports below 1024 need the capability CAP_NET_BIND_SERVICE. Under systemd, copy the \
+pub const LOW_PORTS_ADVICE: &str = ". Ports below 1024 need the capability CAP_NET_BIND_SERVICE. Under systemd, copy the \
     package's /usr/share/conclave/low-ports.conf into /etc/systemd/system/conclave.service.d/, and run `systemctl daemon-reload`";
 
 fn listen_advice(address: &SocketAddr, cause: &io::Error) -> &'static str {

@@ -34,7 +34,7 @@ const PURGE_HUGE_PAGES: c_long = 2;
 static IS_DEFERRED: AtomicBool = AtomicBool::new(false);
 
 /// Call this as early as possible: a huge page stays huge.
-pub(crate) fn defer() {
+pub fn defer() {
     if env::var_os(OVERRIDE).is_some() || transparent_huge_pages_are_disabled() != Ok(false) {
         return;
     }

@@ -16,7 +16,7 @@ const RELEASE_EVERY: Duration = Duration::from_secs(10);
 const RELEASE_AT_ONCE_KIB: c_long = 8 * 1024;
 
 /// Call this before the data directory is opened.
-pub(crate) fn configure() {
+pub fn configure() {
     mimalloc::option_set(mimalloc::sys::mi_option_arena_purge_immediate_size, RELEASE_AT_ONCE_KIB);
 }
 

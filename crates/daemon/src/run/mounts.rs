@@ -7,7 +7,7 @@ use super::data_directory::nearest;
 
 /// Fails if `/etc/fstab` puts `dir` on a file system that is not mounted. A new node there would hide the real one, and a lone
 /// node would found an empty cluster.
-pub(crate) fn check(dir: &Path) -> Result<(), String> {
+pub fn check(dir: &Path) -> Result<(), String> {
     let (Ok(planned), Ok(mounted)) = (fs::read_to_string("/etc/fstab"), fs::read_to_string("/proc/self/mounts")) else {
         return Ok(());
     };

@@ -4,7 +4,7 @@ use conclave_config::Settings;
 use conclave_logins::{Directory, Sources, authorities};
 
 /// One sentence for each such part: a warning if the system has none.
-pub(crate) fn findings(settings: &Settings, sources: &Sources) -> Vec<Result<String, String>> {
+pub fn findings(settings: &Settings, sources: &Sources) -> Vec<Result<String, String>> {
     let is_https = |url: Option<&str>| url.is_some_and(|url| url.to_ascii_lowercase().starts_with("https:"));
     let calls_directory = sources.directory.as_ref().is_some_and(Directory::uses_tls);
     let calls_issuer = (sources.issuer.as_ref())
@@ -24,7 +24,7 @@ pub(crate) fn findings(settings: &Settings, sources: &Sources) -> Vec<Result<Str
     parts.into_iter().filter(|(is_needed, ..)| *is_needed).map(finding).collect()
 }
 
-pub(crate) fn missing(peer: &str, setting: &str) -> String {
+pub fn missing(peer: &str, setting: &str) -> String {
     format!(
         "the system has no root certificates to verify {peer}; install the package ca-certificates, or name a PEM file of CAs \
          with {setting}"

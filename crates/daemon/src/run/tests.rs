@@ -1,11 +1,9 @@
 mod accounts;
 mod clients;
 
-use std::ffi::OsString;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use conclave_config::SettingFlags;
 use conclave_meta::{Actor, DeleteOptions, MetaRequest};
 use conclave_node::sessions::session::handle::EndCause;
 use conclave_xmpp::BareJid;
@@ -13,31 +11,12 @@ use expect_test::expect;
 use tokio::net::TcpStream;
 
 use super::*;
-
-/// Settings of a node for a test: loopback, any port, no certificate, quick passwords, few shards.
-pub(crate) fn settings(dir: &Path, more: &[(&str, &str)]) -> Settings {
-    let usual = [
-        ("CONCLAVE_DOMAIN", "localhost"),
-        ("CONCLAVE_DIR", dir.to_str().unwrap()),
-        ("CONCLAVE_C2S", "127.0.0.1:0"),
-        ("CONCLAVE_PLAIN_WITHOUT_TLS", "loopback"),
-        ("CONCLAVE_PASSWORD_ITERATIONS", "4096"),
-        ("CONCLAVE_SHARDS", "2"),
-    ];
-    let environment = usual.iter().chain(more).map(|(name, value)| (OsString::from(name), OsString::from(value)));
-    Settings::load(None, environment, &SettingFlags::default()).unwrap()
-}
+use crate::fixtures::{lone_node, settings};
 
 impl Running {
-    pub(crate) async fn start(settings: Settings) -> Result<Running, StartError> {
+    async fn start(settings: Settings) -> Result<Running, StartError> {
         Running::start_seen(settings, Arc::default()).await
     }
-}
-
-pub(crate) async fn lone_node() -> (tempfile::TempDir, Running) {
-    let dir = tempfile::tempdir().unwrap();
-    let running = Running::start(settings(dir.path(), &[])).await.unwrap();
-    (dir, running)
 }
 
 async fn refusal(settings: Settings, dir: &Path) -> String {

@@ -94,12 +94,14 @@ fn targets(directives: &str) -> Targets {
     [vec![usual.as_str()], named].concat().join(",").parse().unwrap_or_default()
 }
 
-/// Copies each log directive for `conclave_server` to the targets `conclave_node` and `conclave_streams`. To an operator, the
-/// three crates are one server.
+/// Copies each log directive for `conclave_server` to the targets `conclave_daemon`, `conclave_node` and `conclave_streams`. To
+/// an operator, the four crates are one server.
 fn with_parts_of_the_server(directives: &str) -> String {
     let parts = |directive: &str| {
         let rest = directive.strip_prefix("conclave_server")?;
-        Some(format!(",conclave_node{},conclave_streams{rest}", rest.replace("::cluster", "::membership")))
+        let in_daemon = rest.replace("::http::api", "::admin::api");
+        let in_node = rest.replace("::cluster", "::membership");
+        Some(format!(",conclave_daemon{in_daemon},conclave_node{in_node},conclave_streams{rest}"))
     };
     let more: String = directives.split(',').filter_map(parts).collect();
     format!("{directives}{more}")
@@ -113,8 +115,12 @@ mod tests {
     fn the_server_s_target_stands_for_its_parts() {
         let all = |text| with_parts_of_the_server(text);
         assert_eq!(all("info,sled=off"), "info,sled=off");
-        assert_eq!(all("conclave_server=debug"), "conclave_server=debug,conclave_node=debug,conclave_streams=debug");
+        assert_eq!(
+            all("conclave_server=debug"),
+            "conclave_server=debug,conclave_daemon=debug,conclave_node=debug,conclave_streams=debug"
+        );
         assert!(all("conclave_server::cluster=trace").contains("conclave_node::membership=trace"));
+        assert!(all("conclave_server::http::api=trace").contains("conclave_daemon::admin::api=trace"));
     }
 
     #[test]

@@ -1,7 +1,8 @@
 //! `conclave announce`: sends a message from the server to many accounts.
 
-use crate::admin::call::{CliError, connect};
-use crate::admin::operations::announcements::{AnnouncementReport, SendAnnouncement};
+use conclave_daemon::admin::call::{CliError, connect};
+use conclave_daemon::admin::operations::announcements::{AnnouncementReport, SendAnnouncement};
+
 use crate::args::WithNode;
 
 pub fn run(WithNode { request, node }: WithNode<SendAnnouncement>) -> Result<String, CliError> {

@@ -3,6 +3,9 @@
 use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
+use conclave_daemon::admin::operations::announcements::SendAnnouncement;
+use conclave_daemon::admin::operations::upkeep::SetLogLevel;
+use conclave_daemon::args::{Serve, WhichNode, log_directives};
 
 use super::backup::Backup;
 use super::ban::BanCommand;
@@ -14,9 +17,7 @@ use super::session::SessionCommand;
 use super::settings::SettingsCommand;
 use super::token::TokenCommand;
 use super::user::UserCommand;
-use crate::admin::operations::announcements::SendAnnouncement;
-use crate::admin::operations::upkeep::SetLogLevel;
-use crate::args::{DevArgs, NodeArgs, Serve, WhichNode, WithNode, log_directives};
+use crate::args::{DevArgs, NodeArgs, WithNode};
 use crate::cli::audit::AuditArgs;
 
 /// A clustered group-chat (MUC) server for XMPP.

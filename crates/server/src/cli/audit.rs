@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use conclave_daemon::admin::call::CliError;
+use conclave_daemon::admin::operations::audit::{AuditLine, AuditList};
 use conclave_xmpp::Timestamp;
 
-use crate::admin::call::CliError;
-use crate::admin::operations::audit::{AuditLine, AuditList};
 use crate::args::{WithJson, WithNode};
 use crate::cli::{backup, listing};
 

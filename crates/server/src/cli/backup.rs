@@ -14,12 +14,12 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use conclave_config::Need;
+use conclave_daemon::admin::call::CliError;
+use conclave_daemon::args::WhichNode;
 use conclave_meta::Meta;
 use conclave_node::storage::backup::Omissions;
 use conclave_node::storage::backup::{BackupReader, read_meta};
 
-use crate::admin::call::CliError;
-use crate::args::WhichNode;
 use crate::cli::bulk::NodeDisk;
 use prune::Retention;
 

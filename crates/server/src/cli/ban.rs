@@ -1,14 +1,15 @@
 //! `conclave ban`: bans remote addresses from the whole service.
 
 use clap::Subcommand;
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::operations::bans::{BanAdd, BanDel, BanLine, BanShow, BanShown, ListBans};
+use conclave_daemon::args::WhichNode;
+use conclave_daemon::terminal;
 use conclave_xmpp::Timestamp;
 
-use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::bans::{BanAdd, BanDel, BanLine, BanShow, BanShown, ListBans};
-use crate::args::{AsJson, NodeArgs, WhichNode, WithJson};
+use crate::args::{AsJson, NodeArgs, WithJson};
 use crate::cli::listing;
 use crate::cli::user::change;
-use crate::terminal;
 
 #[derive(Subcommand, Debug)]
 pub enum BanCommand {

@@ -10,14 +10,13 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
+use conclave_daemon::admin::call::CliError;
+use conclave_daemon::args::WhichNode;
 use conclave_node::locks::Locked;
 use conclave_node::storage::space::reserve_bytes_in;
+pub(super) use leftovers::Leftover;
 use rustix::fs::{fstatvfs, statvfs};
 use tempfile::NamedTempFile;
-
-use crate::admin::call::CliError;
-use crate::args::WhichNode;
-pub(super) use leftovers::Leftover;
 
 /// A writer measures the free space after this many bytes. The smallest reserve is far larger.
 const MEASURE_BYTES: usize = 1024 * 1024;

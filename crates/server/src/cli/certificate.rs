@@ -3,15 +3,16 @@
 use std::io::Write;
 
 use clap::Subcommand;
+use conclave_daemon::admin::call::{self, CliError};
+use conclave_daemon::admin::operations::certificate::{CertificateRenew, CertificateStatus, GetCertificate, time};
+use conclave_daemon::admin::operations::upkeep::GetStatus;
+use conclave_daemon::args::WhichNode;
+use conclave_daemon::terminal;
 use conclave_node::ticks;
 
-use crate::admin::call::{self, CliError};
-use crate::admin::operations::certificate::{CertificateRenew, CertificateStatus, GetCertificate, time};
-use crate::admin::operations::upkeep::GetStatus;
-use crate::args::{AsJson, NodeArgs, WhichNode};
+use crate::args::{AsJson, NodeArgs};
 use crate::cli::cluster::polling::{Pending, Timeout, poll};
 use crate::cli::listing;
-use crate::terminal;
 
 /// How long a new node may take to register with meta.
 const START_SECONDS_MAX: u64 = 120;

@@ -25,13 +25,15 @@ use conclave_raft::OpenError;
 
 pub(super) use self::drain::drain_for_restart;
 pub(super) use self::wait::await_local_node;
-use crate::admin::call::{CliError, obey, obtain};
-use crate::admin::cluster::ClusterHealth;
-use crate::admin::operations::cluster::{Invite, RepairTime};
-use crate::admin::operations::undrain::Undrain;
-use crate::args::{AsJson, NodeArgs, WhichNode};
+use conclave_daemon::admin::call::{CliError, obey, obtain};
+use conclave_daemon::admin::cluster::ClusterHealth;
+use conclave_daemon::admin::operations::cluster::{Invite, RepairTime};
+use conclave_daemon::admin::operations::undrain::Undrain;
+use conclave_daemon::args::WhichNode;
+use conclave_daemon::terminal;
+
+use crate::args::{AsJson, NodeArgs};
 use crate::cli::{first_line, listing};
-use crate::terminal;
 
 #[derive(Subcommand, Debug)]
 pub enum ClusterCommand {
@@ -134,7 +136,7 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<ClusterCommand>, out: &mut impl
 /// The data directory, for a command that writes to it.
 fn usable_directory(node: &WhichNode) -> Result<PathBuf, CliError> {
     let dir = node.directory()?;
-    crate::run::data_directory::check(&dir).map_err(CliError::Refused)?;
+    conclave_daemon::run::data_directory::check(&dir).map_err(CliError::Refused)?;
     Ok(dir)
 }
 

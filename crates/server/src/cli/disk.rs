@@ -5,13 +5,14 @@ use std::path::Path;
 
 use clap::Args;
 use conclave_config::Need;
+use conclave_daemon::admin::call::CliError;
+use conclave_daemon::args::WhichNode;
 use conclave_node::membership::raft_dir;
 use conclave_node::storage::space::DiskUsage;
 use conclave_raft::OpenError;
 use rustix::process::geteuid;
 
-use crate::admin::call::CliError;
-use crate::args::{AsJson, WhichNode};
+use crate::args::AsJson;
 use crate::cli::listing;
 
 /// The arguments of `conclave disk`.

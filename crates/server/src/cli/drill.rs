@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use clap::Args;
 use conclave_config::is_host_and_port;
+use conclave_daemon::args::WhichNode;
 use tokio::runtime::Runtime;
 
 use super::question::confirm;
-use crate::args::{AsJson, WhichNode};
+use crate::args::AsJson;
 use crate::drill::live::{Commands, LiveDrill, Outage};
 use crate::drill::report::Report;
 use crate::drill::scripts::ScriptDrill;

@@ -1,8 +1,9 @@
 //! Prints what a change has done.
 
-use crate::admin::Effect;
+use conclave_daemon::admin::Effect;
+use conclave_daemon::terminal;
+
 use crate::complaint::complain;
-use crate::terminal;
 
 /// Returns the line for standard output. The notes go to standard error.
 pub(super) fn line(done: &str, effect: &Effect) -> String {

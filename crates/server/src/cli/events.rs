@@ -14,14 +14,14 @@ use std::io::{ErrorKind, Write};
 
 use clap::{Args, Subcommand};
 use conclave_config::LogFormat;
+use conclave_daemon::admin::LIST_MAX;
+use conclave_daemon::admin::operations::feed::{NOW, OLDEST};
+use conclave_daemon::run::Signals;
+use conclave_daemon::terminal;
 use conclave_node::telemetry::logging;
 use serde_json::Value;
 
-use crate::admin::LIST_MAX;
-use crate::admin::operations::feed::{NOW, OLDEST};
 use crate::complaint::complain;
-use crate::run::Signals;
-use crate::terminal;
 use backoff::Backoff;
 use source::{ReadError, Source, SourceArgs};
 

@@ -1,9 +1,9 @@
 //! `conclave file`: deletes uploaded files.
 
 use clap::Subcommand;
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::operations::files::FileDelete;
 
-use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::files::FileDelete;
 use crate::args::NodeArgs;
 
 #[derive(Subcommand, Debug)]

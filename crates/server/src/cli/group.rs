@@ -1,17 +1,18 @@
 //! `conclave group`: groups of accounts, which share contacts and rooms.
 
 use clap::{Args, Subcommand};
-
-use crate::admin::SocketRequest;
-use crate::admin::call::{CliError, obtain};
-use crate::admin::cluster::ranges;
-use crate::admin::operations::teams::replies::{GroupLine, GroupShown, RemainingLine, UnfitItems};
-use crate::admin::operations::teams::{
+use conclave_daemon::admin::SocketRequest;
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::cluster::ranges;
+use conclave_daemon::admin::operations::teams::replies::{GroupLine, GroupShown, RemainingLine, UnfitItems};
+use conclave_daemon::admin::operations::teams::{
     GroupAdd, GroupAttach, GroupCreate, GroupDelete, GroupDetach, GroupList, GroupRemove, GroupSet, GroupShow,
 };
-use crate::args::{AsJson, WhichNode};
+use conclave_daemon::args::WhichNode;
+use conclave_daemon::terminal;
+
+use crate::args::AsJson;
 use crate::cli::{listing, trash};
-use crate::terminal;
 
 #[derive(Args, Debug)]
 pub struct GroupArgs {

@@ -10,10 +10,9 @@ use std::time::{Duration, Instant};
 use std::{env, thread};
 
 use conclave_config::{SettingFlags, Settings, variable_of};
-
-use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::upkeep::GetStatus;
-use crate::args::WhichNode;
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::operations::upkeep::GetStatus;
+use conclave_daemon::args::WhichNode;
 
 /// The timeout for asking the node for its addresses. If it expires, the command takes the address from the settings.
 const ASK_MAX: Duration = Duration::from_secs(1);

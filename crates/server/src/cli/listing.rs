@@ -1,13 +1,14 @@
 //! Fetches lists page by page, and formats them.
 
+use conclave_daemon::admin::call::{CliError, connect};
+use conclave_daemon::admin::pages::Row;
+use conclave_daemon::admin::{Page, SocketRequest};
+use conclave_daemon::args::WhichNode;
+use conclave_daemon::terminal;
 use serde::Serialize;
 
-use crate::admin::call::{CliError, connect};
-use crate::admin::pages::Row;
-use crate::admin::{Page, SocketRequest};
-use crate::args::{AsJson, WhichNode};
+use crate::args::AsJson;
 use crate::complaint::complain;
-use crate::terminal;
 
 /// Fetches all pages. `ask` builds the request for the next page from the key of the last row fetched.
 pub(crate) fn all<T: Row, R>(node: &WhichNode, ask: impl Fn(Option<String>) -> R) -> Result<Vec<T>, CliError>

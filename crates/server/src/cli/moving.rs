@@ -25,12 +25,12 @@ use std::sync::{Mutex, Once};
 use std::time::Duration;
 
 use conclave_cluster::unsaved::BUSY_TEXT;
+use conclave_daemon::admin::call::{CliError, connect, obtain};
+use conclave_daemon::admin::operations::room_moves::{GetImportTerms, ImportTerms};
+use conclave_daemon::admin::{Reason, Refusal, SocketRequest};
+use conclave_daemon::args::WhichNode;
 use conclave_node::locks::Locked;
 
-use crate::admin::call::{CliError, connect, obtain};
-use crate::admin::operations::room_moves::{GetImportTerms, ImportTerms};
-use crate::admin::{Reason, Refusal, SocketRequest};
-use crate::args::WhichNode;
 use crate::complaint::complain;
 
 /// How many requests are under way. That is half of the connections of the admin socket, so other commands still work.
@@ -114,11 +114,12 @@ fn in_parallel<T>(jobs: impl Iterator<Item = T> + Send, work: impl Fn(T) -> Resu
 
 #[cfg(test)]
 mod tests {
+    use conclave_daemon::admin::AdminError;
+    use conclave_daemon::admin::room_actions::NotDone;
     use conclave_xmpp::{BareJid, Condition};
 
     use super::*;
-    use crate::admin::room_actions::NotDone;
-    use crate::admin::{AdminError, scripted_node};
+    use crate::scripted_node;
 
     #[test]
     fn a_request_is_repeated_only_while_its_home_is_busy_and_a_long_wait_is_reported() {

@@ -9,6 +9,7 @@ use std::time::SystemTime;
 
 use clap::Args;
 use conclave_config::{CertificateFiles, Need};
+use conclave_daemon::terminal;
 use conclave_streams::tls::Tls;
 use conclave_xmpp::jid::a_labels;
 use conclave_xmpp::{BareJid, upload};
@@ -16,7 +17,6 @@ use rustix::fs::{FlockOperation, flock};
 use tokio_rustls::rustls::pki_types::ServerName;
 
 use crate::dev::certificates::self_signed;
-use crate::terminal;
 
 const SECRET: &str = "secret";
 const CERTIFICATE: &str = "fullchain.pem";

@@ -9,14 +9,14 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use conclave_config::Settings;
+use conclave_daemon::args::Serve;
+use conclave_daemon::run;
 use conclave_node::telemetry::logging;
 use tokio::runtime::Runtime;
 
 use super::run_command;
-use crate::args::Serve;
 use crate::cli::args::ConclaveArgs;
 use crate::complaint::complain;
-use crate::run;
 
 pub fn main() -> ExitCode {
     match run_command(ConclaveArgs::parse().command, &mut std::io::stdout()) {

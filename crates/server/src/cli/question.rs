@@ -2,7 +2,7 @@
 
 use std::io;
 
-use crate::admin::call::CliError;
+use conclave_daemon::admin::call::CliError;
 
 /// Fails unless the operator answers yes.
 pub(super) fn confirm(question: &str) -> Result<(), CliError> {

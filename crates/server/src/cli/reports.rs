@@ -1,12 +1,13 @@
 //! `conclave reports`: prints and closes users' reports of spam.
 
 use clap::{Args, Subcommand};
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::operations::reports::{CloseReports, ReopenReports, ReportLine, ReportList, Reported};
+use conclave_daemon::args::WhichNode;
+use conclave_daemon::terminal;
 
-use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::reports::{CloseReports, ReopenReports, ReportLine, ReportList, Reported};
-use crate::args::{AsJson, WhichNode};
+use crate::args::AsJson;
 use crate::cli::listing;
-use crate::terminal;
 
 #[derive(Args, Debug)]
 pub struct ReportsArgs {

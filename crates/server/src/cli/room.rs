@@ -10,22 +10,23 @@ mod tests;
 use std::io::Write;
 
 use clap::Subcommand;
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::operations::affiliations::{RoomAffiliate, RoomAffiliations, RoomModerations};
+use conclave_daemon::admin::operations::archive::{RoomMessage, RoomMessages, RoomRetract};
+use conclave_daemon::admin::operations::join_requests::{RoomApprove, RoomDecline, RoomRequests};
+use conclave_daemon::admin::operations::messages::{RoomInvite, RoomSay};
+use conclave_daemon::admin::operations::mutes::{RoomMute, RoomUnmute};
+use conclave_daemon::admin::operations::occupants::{RoomKick, RoomOccupants, RoomRole};
+use conclave_daemon::admin::operations::rooms::{OptionValues, RoomCreate, RoomDestroy, RoomIdle, RoomSet, RoomShow};
+use conclave_daemon::admin::rooms::{RoomRow, RoomShown};
+use conclave_daemon::admin::{RoomChanged, SocketRequest};
+use conclave_daemon::args::WhichNode;
+use conclave_daemon::terminal;
 
-use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::affiliations::{RoomAffiliate, RoomAffiliations, RoomModerations};
-use crate::admin::operations::archive::{RoomMessage, RoomMessages, RoomRetract};
-use crate::admin::operations::join_requests::{RoomApprove, RoomDecline, RoomRequests};
-use crate::admin::operations::messages::{RoomInvite, RoomSay};
-use crate::admin::operations::mutes::{RoomMute, RoomUnmute};
-use crate::admin::operations::occupants::{RoomKick, RoomOccupants, RoomRole};
-use crate::admin::operations::rooms::{OptionValues, RoomCreate, RoomDestroy, RoomIdle, RoomSet, RoomShow};
-use crate::admin::rooms::{RoomRow, RoomShown};
-use crate::admin::{RoomChanged, SocketRequest};
-use crate::args::{AsJson, ListArgs, NodeArgs, WhichNode, WithJson};
+use crate::args::{AsJson, ListArgs, NodeArgs, WithJson};
 use crate::cli::listing::json;
 use crate::cli::{effect, trash};
 use crate::complaint::complain;
-use crate::terminal;
 
 #[derive(Subcommand, Clone, Debug)]
 pub enum RoomCommand {

@@ -1,10 +1,10 @@
 //! `conclave session`: lists and closes client sessions.
 
 use clap::Subcommand;
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::node_states::parked::remark;
+use conclave_daemon::admin::operations::sessions::{SessionEnd, SessionList, SessionsEnded};
 
-use crate::admin::call::{CliError, obtain};
-use crate::admin::node_states::parked::remark;
-use crate::admin::operations::sessions::{SessionEnd, SessionList, SessionsEnded};
 use crate::args::{AsJson, NodeArgs};
 use crate::cli::listing;
 

@@ -4,14 +4,14 @@ use std::io::{self, IsTerminal};
 
 use clap::Subcommand;
 use conclave_config::MORE_SERVICE_DOMAINS;
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::operations::remote_settings::CompareAndSet;
+use conclave_daemon::admin::operations::settings::{ListSettings, SetSetting, SettingChanged, SettingLines};
+use conclave_daemon::terminal;
 
-use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::remote_settings::CompareAndSet;
-use crate::admin::operations::settings::{ListSettings, SetSetting, SettingChanged, SettingLines};
 use crate::args::{AsJson, NodeArgs};
 use crate::cli::{listing, question};
 use crate::complaint::complain;
-use crate::terminal;
 
 #[derive(Subcommand, Debug)]
 pub enum SettingsCommand {

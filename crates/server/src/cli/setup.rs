@@ -33,7 +33,7 @@ use rustix::fs::Mode;
 pub(super) use settings::of_cluster;
 
 pub use self::args::SetupArgs;
-use crate::terminal;
+use conclave_daemon::terminal;
 
 type Outcome<T = ()> = Result<T, Box<dyn Error>>;
 

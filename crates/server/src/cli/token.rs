@@ -1,16 +1,16 @@
 //! `conclave token`: creates, lists and deletes the tokens of the HTTP API.
 
 use clap::Subcommand;
+use conclave_daemon::admin::NewToken;
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::cluster::day;
+use conclave_daemon::admin::operations::tokens::{TokenAdd, TokenDel, TokenDeleted, TokenLine, TokenLines, TokenList};
+use conclave_daemon::terminal;
 use conclave_node::ticks;
 use serde::Serialize;
 
-use crate::admin::NewToken;
-use crate::admin::call::{CliError, obtain};
-use crate::admin::cluster::day;
-use crate::admin::operations::tokens::{TokenAdd, TokenDel, TokenDeleted, TokenLine, TokenLines, TokenList};
 use crate::args::{AsJson, NodeArgs};
 use crate::cli::listing;
-use crate::terminal;
 
 /// An API token, as the command's JSON output lists it.
 #[derive(Serialize)]

@@ -3,16 +3,17 @@
 use std::io::{IsTerminal, stdin};
 
 use clap::{Args, Subcommand};
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::cluster::units::{bytes, span};
+use conclave_daemon::admin::operations::teams::replies::GroupLine;
+use conclave_daemon::admin::operations::trash::{TrashErase, TrashItems, TrashLine, TrashUndo};
+use conclave_daemon::args::WhichNode;
+use conclave_daemon::terminal;
 use conclave_xmpp::Feature;
 
-use crate::admin::call::{CliError, obtain};
-use crate::admin::cluster::units::{bytes, span};
-use crate::admin::operations::teams::replies::GroupLine;
-use crate::admin::operations::trash::{TrashErase, TrashItems, TrashLine, TrashUndo};
-use crate::args::{AsJson, NodeArgs, WhichNode};
+use crate::args::{AsJson, NodeArgs};
 use crate::cli::{listing, question};
 use crate::complaint::complain;
-use crate::terminal;
 
 /// The nodes report no size for these.
 const UNMEASURED_KINDS: [&str; 2] = ["account", "group"];

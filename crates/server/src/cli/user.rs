@@ -17,21 +17,24 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use conclave_config::Need;
+use conclave_daemon::admin::call::{CliError, connect, obtain};
+use conclave_daemon::admin::operations::accounts::{
+    UserAdd, UserCheck, UserExport, UserPasswd, UserPassword, UserRooms, WhichAccount,
+};
+use conclave_daemon::admin::operations::conversations::UserConversations;
+use conclave_daemon::admin::operations::deletions::{AccountChanged, UserDel};
+use conclave_daemon::admin::operations::lockouts::UserLockout;
+use conclave_daemon::admin::operations::logins::{SourceKind, UserSetSource, UserSource};
+use conclave_daemon::admin::operations::names::UserNames;
+use conclave_daemon::admin::operations::suspensions::{UserSuspend, UserUnsuspend};
+use conclave_daemon::admin::{Done, Exported, SocketRequest};
+use conclave_daemon::args::WhichNode;
+use conclave_daemon::terminal::escaped;
 
-use crate::admin::call::{CliError, connect, obtain};
-use crate::admin::operations::accounts::{UserAdd, UserCheck, UserExport, UserPasswd, UserPassword, UserRooms, WhichAccount};
-use crate::admin::operations::conversations::UserConversations;
-use crate::admin::operations::deletions::{AccountChanged, UserDel};
-use crate::admin::operations::lockouts::UserLockout;
-use crate::admin::operations::logins::{SourceKind, UserSetSource, UserSource};
-use crate::admin::operations::names::UserNames;
-use crate::admin::operations::suspensions::{UserSuspend, UserUnsuspend};
-use crate::admin::{Done, Exported, SocketRequest};
-use crate::args::{AsJson, NodeArgs, WhichNode, WithJson};
+use crate::args::{AsJson, NodeArgs, WithJson};
 use crate::cli::moving::user_import::{self, UserImport};
 use crate::cli::{effect, first_line, listing, trash};
 use crate::complaint::complain;
-use crate::terminal::escaped;
 
 const PASSWORD_VARIABLE: &str = "CONCLAVE_PASSWORD";
 

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::process::ExitStatus;
 
 use conclave_config::Need;
+use conclave_daemon::admin::client::ClientError;
 
 use super::{node, ports, setup};
-use crate::admin::client::ClientError;
 
 const OTHER_DIR: &str = "choose another directory with --dir";
 

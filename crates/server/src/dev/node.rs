@@ -6,13 +6,13 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use conclave_config::{CertificateFiles, variable_of};
+use conclave_daemon::admin::NodeStatus;
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::time::{sleep, timeout};
 
 use super::members::NodeLayout;
 use super::prosody::Prosody;
 use super::{ADMIN, DOMAIN, DevError, LOG_QUIET, SERVICE_DOMAIN, create_directory, probe, write_file};
-use crate::admin::NodeStatus;
 use crate::args::DevArgs;
 
 /// The limits that `conclave dev` turns off. Tests would hit them, because they send fast, from few accounts and one address.

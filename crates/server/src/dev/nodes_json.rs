@@ -4,12 +4,12 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use conclave_daemon::admin::NodeStatus;
 use conclave_raft::directory::{Durability, replace_file};
 use serde::Serialize;
 
 use super::DevError;
 use super::members::NodeLayout;
-use crate::admin::NodeStatus;
 
 #[derive(Serialize, Debug)]
 pub struct DevNodeLine {

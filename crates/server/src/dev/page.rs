@@ -16,6 +16,8 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use conclave_daemon::http::listener::{self, Routes};
+use conclave_daemon::http::{answer, html, text};
 use conclave_node::tasks;
 use http_body_util::Full;
 use hyper::header::{ALLOW, HeaderValue, WWW_AUTHENTICATE};
@@ -28,8 +30,6 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use super::members::PAGE_OFFSET;
 use super::supervisor::{Action, ActionError, Control, State};
 use super::{DOMAIN, PASSWORD, ROOM, SERVICE_DOMAIN};
-use crate::http::listener::{self, Routes};
-use crate::http::{answer, html, text};
 use guard::Guard;
 use home::Home;
 

@@ -3,12 +3,11 @@
 use std::io;
 use std::path::Path;
 
+use conclave_daemon::admin::operations::rooms::RoomShow;
+use conclave_daemon::admin::operations::upkeep::{GetStatus, SetLogLevel};
+use conclave_daemon::admin::{NodeStatus, Response, SocketRequest, socket};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
-
-use crate::admin::operations::rooms::RoomShow;
-use crate::admin::operations::upkeep::{GetStatus, SetLogLevel};
-use crate::admin::{NodeStatus, Response, SocketRequest, socket};
 
 /// The process id and addresses of the node that uses this directory.
 pub(super) async fn status(dir: &Path) -> io::Result<NodeStatus> {

@@ -7,18 +7,18 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use conclave_config::variable_of;
+use conclave_daemon::admin::client::AdminClient;
+use conclave_daemon::admin::cluster::{ClusterStatus, GroupLine};
+use conclave_daemon::admin::operations::accounts::{UserAdd, UserList};
+use conclave_daemon::admin::operations::admins::GrantAdmin;
+use conclave_daemon::admin::operations::cluster::GetClusterStatus;
+use conclave_daemon::admin::operations::deletions::UserAddNew;
+use conclave_daemon::admin::operations::settings::SetSetting;
+use conclave_daemon::admin::{NodeStatus, Reason, Refusal, Response, SocketRequest};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::members::NodeLayout;
 use super::{ACCOUNTS, ADMIN, DOMAIN, DevError, PASSWORD};
-use crate::admin::client::AdminClient;
-use crate::admin::cluster::{ClusterStatus, GroupLine};
-use crate::admin::operations::accounts::{UserAdd, UserList};
-use crate::admin::operations::admins::GrantAdmin;
-use crate::admin::operations::cluster::GetClusterStatus;
-use crate::admin::operations::deletions::UserAddNew;
-use crate::admin::operations::settings::SetSetting;
-use crate::admin::{NodeStatus, Reason, Refusal, Response, SocketRequest};
 use crate::args::DevArgs;
 
 /// The timeout for a cluster to become fully available.

@@ -9,6 +9,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use conclave_daemon::admin::NodeStatus;
 use futures_util::future::join_all;
 use rustix::process::{Pid, Signal, kill_process};
 use serde::Serialize;
@@ -16,7 +17,6 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use super::{DevError, DevNodeLine, Nodes, banner, nodes_json, probe};
-use crate::admin::NodeStatus;
 use crate::complaint::complain;
 
 /// How often the supervisor polls the nodes' admin sockets. It polls its own child processes only until they are ready, because

@@ -9,6 +9,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use conclave_cluster::ShardMap;
+use conclave_daemon::admin::cluster::{ClusterStatus, NodeStands};
+use conclave_daemon::admin::operations::cluster::{DrainNode, GetClusterStatus};
+use conclave_daemon::admin::{NodeStatus, SocketRequest};
 use conclave_scansion::{Cluster, Door, FaultKind};
 use conclave_xmpp::BareJid;
 use futures_util::future::join_all;
@@ -19,9 +22,6 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::members::{self, NodeLayout};
 use super::node::{Launcher, Node};
 use super::{DevError, probe, setup};
-use crate::admin::cluster::{ClusterStatus, NodeStands};
-use crate::admin::operations::cluster::{DrainNode, GetClusterStatus};
-use crate::admin::{NodeStatus, SocketRequest};
 use crate::args::DevArgs;
 
 pub(crate) use shape::Shape;

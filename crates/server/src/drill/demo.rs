@@ -5,6 +5,7 @@ use std::error::Error;
 use std::io::Write;
 use std::time::Duration;
 
+use conclave_daemon::admin::operations::rooms::RoomCreate;
 use conclave_scansion::{Cluster, FaultKind};
 use conclave_xmpp::{BareJid, FullJid};
 use tokio::time::sleep;
@@ -12,7 +13,6 @@ use tokio_rustls::rustls::RootCertStore;
 
 use super::Interrupts;
 use super::talk::{Cast, Entrance, Person, Talk};
-use crate::admin::operations::rooms::RoomCreate;
 use crate::dev::throwaway::{Shape, Throwaway};
 
 /// Each connects to another node.

@@ -8,15 +8,15 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use conclave_daemon::admin::cluster::{ClusterHealth, ClusterStatus, NodeLine};
+use conclave_daemon::admin::operations::drill::{DRILL_ACCOUNTS_MAX, DrillBegin, DrillBegun, DrillEnd};
+use conclave_daemon::admin::operations::upkeep::GetStatus;
 use conclave_xmpp::{BareJid, FullJid};
 use tokio::time::sleep;
 
 use super::report::{Case, Report};
 use super::talk::{Cast, Entrance, Findings, Person, Talk};
 use super::{Interrupts, counted};
-use crate::admin::cluster::{ClusterHealth, ClusterStatus, NodeLine};
-use crate::admin::operations::drill::{DRILL_ACCOUNTS_MAX, DrillBegin, DrillBegun, DrillEnd};
-use crate::admin::operations::upkeep::GetStatus;
 use site::Site;
 
 pub(crate) use outage::{Commands, Outage};

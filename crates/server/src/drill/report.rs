@@ -5,11 +5,11 @@ use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use conclave_daemon::terminal;
 use conclave_xmpp::Element;
 use serde::Serialize;
 
 use super::talk::Findings;
-use crate::terminal;
 
 /// How often a long step says how far it is. A terminal gets one line that changes.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);

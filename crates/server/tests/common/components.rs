@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 
-use conclave_server::admin::client::AdminClient;
-use conclave_server::admin::operations::upkeep::GetStatus;
+use conclave_daemon::admin::client::AdminClient;
+use conclave_daemon::admin::operations::upkeep::GetStatus;
 use conclave_testkit::{STEP_LIMIT, within};
 
 use super::peer::SECRET;

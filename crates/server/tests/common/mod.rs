@@ -28,9 +28,9 @@ use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use conclave_client::login;
-use conclave_server::admin::NodeStatus;
-use conclave_server::admin::client::AdminClient;
-use conclave_server::admin::operations::upkeep::GetStatus;
+use conclave_daemon::admin::NodeStatus;
+use conclave_daemon::admin::client::AdminClient;
+use conclave_daemon::admin::operations::upkeep::GetStatus;
 use conclave_testkit::{Cluster, Dev, Program, Serving, net};
 use conclave_xmpp::{FullJid, Jid};
 use rcgen::{CertificateParams, KeyPair};

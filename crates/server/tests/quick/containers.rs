@@ -4,8 +4,8 @@ use std::net::TcpListener;
 use std::os::unix::net::UnixListener;
 use std::time::Duration;
 
-use conclave_server::admin::client::AdminClient;
-use conclave_server::admin::socket;
+use conclave_daemon::admin::client::AdminClient;
+use conclave_daemon::admin::socket;
 use conclave_testkit::{Execute, WITHOUT_TLS, poll};
 use rustix::fs::{CWD, FileType, Mode, OFlags, mknodat, open};
 

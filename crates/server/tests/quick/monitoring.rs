@@ -168,8 +168,8 @@ fn the_list_of_events_is_that_of_the_program() {
     }
     assert_eq!(listed(&events, "In the log"), logged(&all));
 
-    let mut all = vec![read_to_string(project().join("crates/server/src/admin/events.rs")).unwrap()];
-    sources(&project().join("crates/server/src/admin/events"), &mut all);
+    let mut all = vec![read_to_string(project().join("crates/daemon/src/admin/events.rs")).unwrap()];
+    sources(&project().join("crates/daemon/src/admin/events"), &mut all);
     // No other words there look like names.
     let told = all.iter().flat_map(|source| source.split('"')).filter(|text| is_name(text)).map(str::to_owned);
     assert_eq!(listed(&events, "In `conclave cluster events`"), told.chain(logged(&all)).collect());

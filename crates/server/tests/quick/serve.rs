@@ -3,8 +3,8 @@
 use std::process::Stdio;
 use std::time::Duration;
 
-use conclave_server::admin::client::AdminClient as Admin;
-use conclave_server::admin::operations::upkeep::GetStatus;
+use conclave_daemon::admin::client::AdminClient as Admin;
+use conclave_daemon::admin::operations::upkeep::GetStatus;
 use conclave_testkit::{Execute, Finished, WITHOUT_TLS, net, poll, send_signal};
 use rustix::process::Signal;
 

@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use conclave_server::admin::cluster::ClusterStatus;
+use conclave_daemon::admin::cluster::ClusterStatus;
 use conclave_testkit::loopback::own_address;
 use conclave_testkit::{Execute, KillOnDrop, Serving, WITHOUT_TLS, send_signal, within};
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};

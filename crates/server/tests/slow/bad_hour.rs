@@ -1,6 +1,6 @@
 //! The commands tell the truth while nodes are drained, removed, or without a majority.
 
-use conclave_server::admin::cluster::{ClusterStatus, NodeStands};
+use conclave_daemon::admin::cluster::{ClusterStatus, NodeStands};
 use conclave_testkit::{CLUSTER_LIMIT, Execute, within};
 use serde_json::Value;
 
@@ -79,7 +79,7 @@ fn a_restarted_node_without_a_majority_says_what_it_waits_for() {
     first.fails("cluster status", "this node is running");
 
     cluster.stop([1]);
-    assert!(!conclave_server::admin::socket(&cluster[1].data).exists());
+    assert!(!conclave_daemon::admin::socket(&cluster[1].data).exists());
     cluster.spawn([1, 2]);
     first.await_status("a majority", ClusterStatus::are_leaders_heard);
 }

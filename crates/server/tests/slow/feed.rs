@@ -6,8 +6,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use conclave_daemon::admin::cluster::ClusterStatus;
 use conclave_preload::Clock;
-use conclave_server::admin::cluster::ClusterStatus;
 use conclave_testkit::fixtures::unpack_all;
 use conclave_testkit::{CLUSTER_LIMIT, Execute, Serving, WITHOUT_TLS, within};
 use rustix::process::Signal;

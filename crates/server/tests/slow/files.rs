@@ -4,10 +4,10 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use conclave_daemon::admin::client::AdminClient;
+use conclave_daemon::admin::cluster::ClusterStatus;
+use conclave_daemon::admin::operations::cluster::RemoveNode;
 use conclave_preload::{Disk, LimitedVolume, Orders};
-use conclave_server::admin::client::AdminClient;
-use conclave_server::admin::cluster::ClusterStatus;
-use conclave_server::admin::operations::cluster::RemoveNode;
 use conclave_testkit::{Cluster, Execute, STEP_LIMIT, Serving, assert_fails_with, within};
 use rustix::process::Signal;
 

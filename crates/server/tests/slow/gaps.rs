@@ -1,7 +1,7 @@
 //! A local user is in the room of a component, whose streams end in order or break.
 
-use conclave_server::admin::client::AdminClient;
-use conclave_server::admin::operations::upkeep::GetStatus;
+use conclave_daemon::admin::client::AdminClient;
+use conclave_daemon::admin::operations::upkeep::GetStatus;
 use conclave_testkit::{Dev, STEP_LIMIT, send_signal, within};
 use conclave_xmpp::ns;
 use rustix::process::Signal;

@@ -2,8 +2,8 @@
 
 use std::ops::ControlFlow;
 
+use conclave_daemon::admin::cluster::{ClusterStatus, GroupLine};
 use conclave_preload::Orders;
-use conclave_server::admin::cluster::{ClusterStatus, GroupLine};
 use conclave_testkit::{CLUSTER_LIMIT, Cluster, within};
 use serde::Deserialize;
 use serde_json::Value;

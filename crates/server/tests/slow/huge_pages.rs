@@ -30,7 +30,7 @@ fn a_node_gets_huge_pages_when_it_has_grown() {
     const LARGE_KIB: u64 = 512 * 1024;
     const PROGRAM_KIB_MAX: u64 = 150 * 1024;
 
-    conclave_server::run::open_files::raise();
+    conclave_daemon::run::open_files::raise();
     let server = DevServer::start_with(&[("CONCLAVE_SESSIONS_PER_ACCOUNT_MAX", "10000")]);
     assert!(!may_have_huge_pages(&server));
 

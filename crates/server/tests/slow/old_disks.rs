@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use conclave_server::admin::cluster::ClusterStatus;
+use conclave_daemon::admin::cluster::ClusterStatus;
 use conclave_testkit::{Admin, Cluster, Execute};
 use serde_json::Value;
 

@@ -4,8 +4,8 @@
 
 use std::net::{SocketAddr, TcpStream};
 
-use conclave_server::admin::client::AdminClient;
-use conclave_server::admin::operations::accounts::UserAdd;
+use conclave_daemon::admin::client::AdminClient;
+use conclave_daemon::admin::operations::accounts::UserAdd;
 use conclave_testkit::{WITHOUT_TLS, net};
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
 

@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 
 use conclave_config::Addresses;
-use conclave_server::admin::client::AdminClient;
-use conclave_server::admin::operations::upkeep::GetStatus;
+use conclave_daemon::admin::client::AdminClient;
+use conclave_daemon::admin::operations::upkeep::GetStatus;
 use conclave_testkit::name_server::NameServer;
 use conclave_testkit::{WITHOUT_TLS, send_signal, within};
 use conclave_xmpp::component::handshake;

@@ -2,8 +2,8 @@
 
 use std::net::{SocketAddr, TcpStream};
 
-use conclave_server::admin::client::AdminClient;
-use conclave_server::admin::operations::upkeep::GetStatus;
+use conclave_daemon::admin::client::AdminClient;
+use conclave_daemon::admin::operations::upkeep::GetStatus;
 use conclave_testkit::authority::Issued;
 use conclave_testkit::net::talk;
 use conclave_testkit::{STEP_LIMIT, send_signal, within};

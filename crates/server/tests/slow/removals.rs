@@ -5,8 +5,8 @@ use std::io::Write;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
+use conclave_daemon::admin::cluster::ClusterStatus;
 use conclave_preload::Orders;
-use conclave_server::admin::cluster::ClusterStatus;
 use conclave_testkit::{Cluster, Finished};
 
 use crate::archive::{log_in, make_room, texts};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use conclave_server::admin::cluster::ClusterStatus;
+use conclave_daemon::admin::cluster::ClusterStatus;
 use conclave_testkit::{Cluster, Finished};
 use rustix::process::Signal;
 

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use conclave_server::admin::cluster::ClusterStatus;
+use conclave_daemon::admin::cluster::ClusterStatus;
 use conclave_testkit::{CLUSTER_LIMIT, Cluster, Machine, within};
 
 use crate::archive::{files, log_in, make_room, texts};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use conclave_server::admin::events::NodeEvent;
+use conclave_daemon::admin::events::NodeEvent;
 use conclave_testkit::{Execute, net, poll, send_signal};
 use rustix::process::Signal;
 use serde_json::Value;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use conclave_archive::{Archive, Record, Remains};
-use conclave_server::admin::cluster::ClusterStatus;
+use conclave_daemon::admin::cluster::ClusterStatus;
 use conclave_testkit::{CLUSTER_LIMIT, Cluster, Execute, assert_fails_with, within};
 use serde_json::Value;
 

@@ -1,7 +1,7 @@
 //! Zones, `shard_replicas` and repairs, as an operator sees them.
 
+use conclave_daemon::admin::cluster::ClusterStatus;
 use conclave_preload::Orders;
-use conclave_server::admin::cluster::ClusterStatus;
 use conclave_testkit::Cluster;
 
 use crate::archive::{log_in, make_room, texts};

@@ -9,7 +9,7 @@ mod table;
 use std::path::Path;
 use std::time::Duration;
 
-use conclave_server::admin::cluster::{ClusterStatus, NodeStands};
+use conclave_daemon::admin::cluster::{ClusterStatus, NodeStands};
 
 use self::placement::Placement;
 use super::{Order, Programs, run_and_judge};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use conclave_server::admin::cluster::{ClusterStatus, GroupLine};
+use conclave_daemon::admin::cluster::{ClusterStatus, GroupLine};
 
 /// For each shard, the nodes that have a replica or are getting one.
 pub(super) struct Placement(BTreeMap<u16, BTreeSet<u32>>);

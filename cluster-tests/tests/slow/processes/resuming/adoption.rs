@@ -4,7 +4,7 @@ use cluster_tests::ProcessCluster;
 use cluster_tests::arena::passage::Passage;
 use cluster_tests::arena::wait::{LIMIT, awaited_while};
 use cluster_tests::traffic::client::{SERVICE, error_of, is_presence_of, is_unavailable};
-use conclave_server::admin::cluster::NodeStands;
+use conclave_daemon::admin::cluster::NodeStands;
 use conclave_testkit::net;
 use conclave_xmpp::ns;
 

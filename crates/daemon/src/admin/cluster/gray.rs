@@ -94,10 +94,11 @@ mod tests {
     use super::super::NodeStands::{self, Serving, Silent};
     use super::*;
     use crate::admin::cluster::NodeFigures;
+    use crate::fixtures;
 
     /// A cluster in which node 1 reports an alarm and bad links.
     fn status(stands: &[NodeStands], alarm: Alarm, bad_links: &[u32]) -> ClusterStatus {
-        let mut status = ClusterStatus::for_tests(stands);
+        let mut status = fixtures::status(stands);
         status.nodes[0].figures = Some(NodeFigures {
             alarms: [(alarm.name().to_owned(), "the cause".to_owned())].into(),
             score: Some(ScoreFigures { bad_links: bad_links.to_vec(), ..ScoreFigures::default() }),

@@ -185,28 +185,16 @@ fn shards_of<'a>(moves: impl Iterator<Item = &'a MoveLine>) -> Vec<Option<u16>> 
 }
 
 #[cfg(test)]
-impl ClusterStatus {
-    /// The same cluster, in which shard 0 is to move from node 3 to node 4.
-    pub(crate) fn with_move(mut self, reason: conclave_meta::MoveReason, stage: MoveStage) -> ClusterStatus {
-        let (from, to) = (vec![1, 2, 3], vec![1, 2, 4]);
-        let planned = PlannedMove { shard: 0, from, to, reason, bytes: 80_000_000, bytes_left: 20_000_000, stage };
-
-        self.moves.push(MoveLine::of(&planned, &self.nodes));
-        self.moves_pending = 1;
-        self
-    }
-}
-
-#[cfg(test)]
 mod tests {
     use MoveStage::{Begun, Blocked, Waiting};
     use NodeStands::{Down, Leaving, Serving};
     use conclave_meta::MoveReason;
 
     use super::*;
+    use crate::fixtures::{self, StatusExt};
 
     fn cluster(third: NodeStands) -> ClusterStatus {
-        let mut status = ClusterStatus::for_tests(&[Serving, Serving, third, Serving]);
+        let mut status = fixtures::status(&[Serving, Serving, third, Serving]);
         status.nodes[2].leaves_gradually = third == Leaving;
         status.groups.iter_mut().for_each(|group| group.voters = vec![1, 2, 3]);
         status.groups[1].preferred = Some(1);

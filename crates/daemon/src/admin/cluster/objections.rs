@@ -86,12 +86,13 @@ impl ClusterStatus {
 mod tests {
     use NodeStands::{Down, Drained, Draining, Serving, Silent};
 
-    use super::super::{Behind, NodeLine, NodeStands};
+    use super::super::{Behind, NodeStands};
     use super::*;
+    use crate::fixtures;
 
     fn status(stands: [NodeStands; 3], behind: &[(u32, u64)]) -> ClusterStatus {
-        let nodes = (1..).zip(stands).map(|(node, stands)| NodeLine::for_tests(node, stands));
-        let group = |shard| GroupLine::for_tests(shard, Some(1), &[1, 2, 3], behind);
+        let nodes = (1..).zip(stands).map(|(node, stands)| fixtures::node(node, stands));
+        let group = |shard| fixtures::group(shard, Some(1), &[1, 2, 3], behind);
         ClusterStatus::new("c".to_owned(), 1, 3, nodes.collect(), vec![group(None), group(Some(0)), group(Some(1))])
     }
 
@@ -147,7 +148,7 @@ mod tests {
 
     #[test]
     fn a_drained_node_stays_while_the_others_need_it() {
-        let after = |stands: &[NodeStands], when_safe| ClusterStatus::for_tests(stands).after_drain(1, when_safe);
+        let after = |stands: &[NodeStands], when_safe| fixtures::status(stands).after_drain(1, when_safe);
         assert_eq!(after(&[Drained, Serving, Serving], false), AfterDrain::Safe);
         assert!(matches!(after(&[Drained, Serving, Down], false), AfterDrain::Harm(_)));
         assert!(matches!(after(&[Drained, Serving, Drained], false), AfterDrain::Harm(_)));
@@ -161,14 +162,14 @@ mod tests {
 
     #[test]
     fn two_drained_nodes_stop_one_after_the_other() {
-        let status = ClusterStatus::for_tests(&[Serving, Drained, Drained]);
+        let status = fixtures::status(&[Serving, Drained, Drained]);
         assert_eq!(status.after_drain(2, true), AfterDrain::Safe);
         assert!(matches!(status.after_drain(3, true), AfterDrain::Wait(_)));
     }
 
     #[test]
     fn a_restart_pauses_only_groups_that_need_the_node() {
-        let paused = |stands: &[NodeStands]| ClusterStatus::for_tests(stands).paused_by_restart(1);
+        let paused = |stands: &[NodeStands]| fixtures::status(stands).paused_by_restart(1);
         assert_eq!(paused(&[Drained, Serving, Drained]), None);
         assert_eq!(paused(&[Drained]), None, "it has no clients");
         assert_eq!(paused(&[Drained, Serving, Down]).as_deref(), Some("meta and shard 0"));

@@ -180,29 +180,11 @@ fn progress(inventory: &NodeInventory) -> String {
 }
 
 #[cfg(test)]
-impl ClusterStatus {
-    /// The same cluster, whose nodes report these gaps in shard 0, and fetch 40 MB a second.
-    pub(crate) fn with_gaps(mut self, gaps: &[Option<Gaps>]) -> ClusterStatus {
-        for (line, gaps) in self.nodes.iter_mut().zip(gaps) {
-            let replica = conclave_node::shards::inventory::ReplicaInventory {
-                shard: 0,
-                applied: 9,
-                applied_earlier: 9,
-                gaps: *gaps,
-                verified_at_ms: None,
-                has_lost_files: false,
-            };
-            line.inventory = Some(NodeInventory { replicas: vec![replica], bytes_per_second: 40_000_000, ..Default::default() });
-        }
-        ClusterStatus::new(self.cluster, self.told_by, self.feature_level, self.nodes, self.groups)
-    }
-}
-
-#[cfg(test)]
 mod tests {
     use super::super::NodeFigures;
     use super::super::NodeStands::{Down, Serving};
     use super::*;
+    use crate::fixtures::{self, StatusExt};
 
     const ARCHIVE: Gaps = Gaps { archive_missing: true, archive_lost: false, files_missing: 0, bytes: 5_000_000_000 };
     const FILES: Gaps = Gaps { archive_missing: false, files_missing: 7, ..ARCHIVE };
@@ -211,7 +193,7 @@ mod tests {
     #[test]
     fn a_replica_that_fetches_holds_up_the_stop_of_the_others() {
         for (gaps, what) in [(ARCHIVE, "archives of shard 0"), (FILES, "7 of the uploaded files")] {
-            let mut status = ClusterStatus::for_tests(&[Serving; 3]).with_gaps(&[None, None, Some(gaps)]);
+            let mut status = fixtures::status(&[Serving; 3]).with_gaps(&[None, None, Some(gaps)]);
             status.look_ahead(0, None);
 
             let reason = format!("node 3: has yet to fetch {what} (5.0 GB left, about 2 min at 40 MB/s)");
@@ -224,7 +206,7 @@ mod tests {
 
     #[test]
     fn a_gap_that_no_replica_can_fill_only_warns() {
-        let mut status = ClusterStatus::for_tests(&[Serving; 3]).with_gaps(&[Some(LOST); 3]);
+        let mut status = fixtures::status(&[Serving; 3]).with_gaps(&[Some(LOST); 3]);
         status.look_ahead(0, None);
 
         assert!(status.view().is_settled());
@@ -234,7 +216,7 @@ mod tests {
 
     /// Node 4 is replaced and down. The voters that have no entry in `gaps` are down too.
     fn after_repair(gaps: &[Option<Gaps>], has_lost_files: bool) -> ClusterStatus {
-        let mut status = ClusterStatus::for_tests(&[Down; 4]).with_gaps(gaps);
+        let mut status = fixtures::status(&[Down; 4]).with_gaps(gaps);
         status.groups.iter_mut().for_each(|group| group.voters.truncate(3));
         status.nodes[3].absent = true;
         for line in &mut status.nodes[..gaps.len()] {
@@ -272,7 +254,7 @@ mod tests {
 
     #[test]
     fn an_absent_node_is_needed_while_all_other_replicas_fetch() {
-        let mut status = ClusterStatus::for_tests(&[Serving, Serving, Down]).with_gaps(&[Some(ARCHIVE), None]);
+        let mut status = fixtures::status(&[Serving, Serving, Down]).with_gaps(&[Some(ARCHIVE), None]);
         assert_eq!(status.only_whole_at(3), None);
 
         status.nodes[1].inventory = Some(NodeInventory::default());

@@ -145,15 +145,16 @@ fn listed(nodes: &BTreeSet<u32>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixtures;
 
     /// `zones` has one character per node: its zone, or `-` for no zone. The node of a capital letter is down and absent.
     fn status(zones: &str, voters: &[u32]) -> ClusterStatus {
         let nodes = (1..).zip(zones.chars()).map(|(node, zone)| NodeLine {
             zone: zone.is_alphabetic().then(|| zone.to_lowercase().to_string()),
             absent: zone.is_uppercase(),
-            ..NodeLine::for_tests(node, if zone.is_uppercase() { NodeStands::Down } else { NodeStands::Serving })
+            ..fixtures::node(node, if zone.is_uppercase() { NodeStands::Down } else { NodeStands::Serving })
         });
-        ClusterStatus::new("c".to_owned(), 1, 14, nodes.collect(), vec![GroupLine::for_tests(Some(0), Some(1), voters, &[])])
+        ClusterStatus::new("c".to_owned(), 1, 14, nodes.collect(), vec![fixtures::group(Some(0), Some(1), voters, &[])])
     }
 
     #[test]

@@ -1,4 +1,5 @@
 use super::*;
+use crate::fixtures;
 
 #[track_caller]
 fn check(nodes: &[NodeLine], groups: &[GroupLine], health: ClusterHealth, reasons: &[&str]) {
@@ -9,8 +10,8 @@ fn check(nodes: &[NodeLine], groups: &[GroupLine], health: ClusterHealth, reason
 
 #[test]
 fn an_empty_replica_of_a_restored_cluster_is_not_counted_in_entries() {
-    let nodes = [1, 2, 3].map(|node| NodeLine::for_tests(node, NodeStands::Serving));
-    let meta = GroupLine::for_tests(None, Some(1), &[1, 2, 3], &[(3, LAG_OF_EMPTY_MIN)]);
+    let nodes = [1, 2, 3].map(|node| fixtures::node(node, NodeStands::Serving));
+    let meta = fixtures::group(None, Some(1), &[1, 2, 3], &[(3, LAG_OF_EMPTY_MIN)]);
 
     check(&nodes, &[meta], ClusterHealth::Degraded, &["a replica of meta has none of the log yet"]);
 }
@@ -19,7 +20,7 @@ fn an_empty_replica_of_a_restored_cluster_is_not_counted_in_entries() {
 fn health_is_as_bad_as_its_worst_reason() {
     use ClusterHealth::{Degraded, Healthy, Unavailable};
     use NodeStands::{Down, Invited, Serving};
-    let (node, group) = (NodeLine::for_tests, GroupLine::for_tests);
+    let (node, group) = (fixtures::node, fixtures::group);
     let all = [node(1, Serving), node(2, Serving), node(3, Serving), node(4, Invited)];
     let well = group(None, Some(1), &[1, 2, 3], &[(2, 10_000)]);
     check(&all, std::slice::from_ref(&well), Healthy, &[]);
@@ -58,11 +59,11 @@ fn ranges_are_compact() {
 
 #[test]
 fn the_status_advises_no_removal_while_there_are_two_histories() {
-    let mut nodes = [1, 2, 3].map(|node| NodeLine::for_tests(node, NodeStands::Serving));
+    let mut nodes = [1, 2, 3].map(|node| fixtures::node(node, NodeStands::Serving));
     let alarms = [("two_histories".to_owned(), "two histories".to_owned())].into();
     nodes[0].figures = Some(NodeFigures { alarms, ..NodeFigures::default() });
     nodes[2].stands = NodeStands::Down;
 
     let reasons = ["node 3 is not responding: keep its data directory", "node 1: two histories"];
-    check(&nodes, &[GroupLine::for_tests(None, Some(1), &[1, 2, 3], &[])], ClusterHealth::Degraded, &reasons);
+    check(&nodes, &[fixtures::group(None, Some(1), &[1, 2, 3], &[])], ClusterHealth::Degraded, &reasons);
 }

@@ -126,7 +126,7 @@ mod tests {
     use conclave_preload::Dice;
 
     use super::*;
-    use crate::http::api::schema::CURSOR_CHARS_MAX;
+    use crate::admin::api::schema::CURSOR_CHARS_MAX;
 
     const ORIGIN: Origin = Origin { secret: [1; 32], shards: 4 };
 

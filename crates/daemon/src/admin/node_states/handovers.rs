@@ -46,7 +46,7 @@ mod tests {
     use std::future::ready;
 
     use super::*;
-    use crate::admin::cluster::GroupLine;
+    use crate::fixtures;
 
     /// The nodes that answer, and the groups that they report. Node N + 1 leads group N.
     type Round = (&'static [u32], &'static [u32]);
@@ -55,7 +55,7 @@ mod tests {
 
     fn gathered((nodes, groups): &Round) -> Gathered {
         Gathered {
-            groups: groups.iter().map(|group| (*group, GroupLine::for_tests(None, Some(group + 1), ALL, &[]))).collect(),
+            groups: groups.iter().map(|group| (*group, fixtures::group(None, Some(group + 1), ALL, &[]))).collect(),
             nodes: nodes.iter().map(|node| (*node, None)).collect(),
         }
     }

@@ -76,7 +76,7 @@ pub(crate) fn read_field<'de, D: Deserializer<'de>>(field: D) -> Result<Option<O
 }
 
 /// What a command appends to a row.
-pub(crate) fn remark(field: Option<Option<bool>>) -> &'static str {
+pub fn remark(field: Option<Option<bool>>) -> &'static str {
     match field {
         None => "",
         Some(Some(true)) => "; parked",

@@ -22,15 +22,15 @@ use super::account_moves::with_retries;
 use super::deletions::UserDel;
 use super::in_time;
 use super::suspensions::{AccountLine, UserLines};
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::reply::Cursor;
+use crate::admin::api::schema::{AccountName, After, JidPrefix, NamePart, Password};
 use crate::admin::pages::{page, row};
 use crate::admin::prefix::Prefix;
 use crate::admin::rooms::{Rooms, UserRoomLine};
 use crate::admin::{
     AdminContext, AdminError, AdminResult, Audit, Done, Effect, Exported, LIST_MAX, Operation, Page, Query, Reason,
 };
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::reply::Cursor;
-use crate::http::api::schema::{AccountName, After, JidPrefix, NamePart, Password};
 
 #[derive(Serialize, Deserialize, JsonSchema)]
 pub struct Checked {

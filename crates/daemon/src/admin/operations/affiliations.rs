@@ -10,14 +10,14 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::unix_seconds;
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::schema::{Address, Affiliation, After, ReasonText, ReservedNick, RoomName, Seconds};
 use crate::admin::cluster::units::span;
 use crate::admin::cluster::utc;
 use crate::admin::pages::{HOME_ROWS_ASKED, bounded_page_from_home, page};
 use crate::admin::rooms::{AffiliationLine, ModerationLine};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, LIST_MAX, Operation, Page, Query, RoomChanged};
 use crate::args::positive_seconds;
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{Address, Affiliation, After, ReasonText, ReservedNick, RoomName, Seconds};
 
 /// A row's JSON is less than this many times as long as its `<item/>`. Field names and escapes can each about double it.
 const JSON_BYTES_PER_XML_BYTE: usize = 4;

@@ -9,9 +9,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::schema::{Address, MessageText};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation};
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{Address, MessageText};
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -58,7 +58,7 @@ impl Operation for SendAnnouncement {
 }
 
 impl SendAnnouncement {
-    pub(crate) fn id_or_random(&self) -> String {
+    pub fn id_or_random(&self) -> String {
         self.id.clone().unwrap_or_else(|| hex::encode(&seed::fresh()[..8]))
     }
 }

@@ -12,12 +12,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::in_time;
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::schema::{Address, ContentKindName, DirectionName, ReasonText, RoomName, SearchText, StanzaId, Time};
 use crate::admin::message_json::MessageJson;
 use crate::admin::room_actions::NotDone;
 use crate::admin::rooms::Rooms;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, LIST_MAX, Operation, RoomChanged, room_actions};
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{Address, ContentKindName, DirectionName, ReasonText, RoomName, SearchText, StanzaId, Time};
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -109,7 +109,7 @@ impl Operation for RoomMessages {
 }
 
 impl RoomMessages {
-    pub(crate) fn is_backward(&self) -> bool {
+    pub fn is_backward(&self) -> bool {
         self.direction == Some(Direction::Backward)
     }
 }

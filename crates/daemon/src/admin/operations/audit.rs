@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::unix_seconds;
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::schema::{ActorKindName, After, OutcomeName, SearchText};
 use crate::admin::pages::row;
 use crate::admin::{AdminContext, AdminError, AdminResult, LIST_MAX, Page, Query};
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{ActorKindName, After, OutcomeName, SearchText};
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 pub struct AuditLine {
@@ -74,7 +74,7 @@ impl AuditLine {
     }
 
     /// The action and its outcome, as the command prints them.
-    pub(crate) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         let request = format!("{} {}", self.action, self.arguments);
         let outcome = if self.outcome == "unknown" { "outcome unknown" } else { &self.outcome };
         let link = self.link.as_ref().map(|id| format!(", link {id}")).unwrap_or_default();
@@ -110,7 +110,7 @@ pub struct AuditList {
 
 impl AuditList {
     /// The rows with numbers `below` that pass the filters, newest first.
-    pub(crate) fn matches<'a>(&self, meta: &'a Meta, below: Option<u64>) -> impl Iterator<Item = AuditLine> + use<'a> {
+    pub fn matches<'a>(&self, meta: &'a Meta, below: Option<u64>) -> impl Iterator<Item = AuditLine> + use<'a> {
         let actor = self.actor.as_deref().unwrap_or_default().to_lowercase();
         let text = self.contains.as_deref().unwrap_or_default().to_lowercase();
 

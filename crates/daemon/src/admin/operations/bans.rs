@@ -11,11 +11,11 @@ use serde_json::json;
 
 use super::former_meta;
 use super::refusals::ask_meta;
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::schema::{After, BanReason, RemoteAddress};
 use crate::admin::cluster::utc;
 use crate::admin::pages::{page, row};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Done, Effect, LIST_MAX, Operation, Page, Query};
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{After, BanReason, RemoteAddress};
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 #[schemars(title = "Ban")]

@@ -71,12 +71,12 @@ impl CertificateStatus {
     }
 
     /// Whether a valid certificate has all required names.
-    pub(crate) fn serves_clients(&self) -> bool {
+    pub fn serves_clients(&self) -> bool {
         self.expires_at.is_some() && !self.required_names.iter().any(|name| self.missing_names.contains(name))
     }
 
     /// The error, and what happens next.
-    pub(crate) fn failure(&self) -> Option<String> {
+    pub fn failure(&self) -> Option<String> {
         let error = self.error.as_ref()?;
         Some(match self.retries_at {
             Some(seconds) => format!("{error}; the next attempt is at {}", time(seconds)),
@@ -85,7 +85,7 @@ impl CertificateStatus {
     }
 }
 
-pub(crate) fn time(seconds: u64) -> String {
+pub fn time(seconds: u64) -> String {
     Timestamp(seconds.saturating_mul(1000)).to_string().replace(".000", "")
 }
 

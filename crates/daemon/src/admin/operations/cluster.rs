@@ -10,11 +10,11 @@ use super::in_time;
 use super::refusals::{ask_meta, refused};
 use super::removal::RemovalPlan;
 use super::undrain::Undrain;
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::work::Work;
 use crate::admin::cluster::{ClusterStatus, Upgraded};
 use crate::admin::cluster_of_node::cluster_status_now;
 use crate::admin::{Accepted, AdminContext, AdminError, AdminResult, Audit, NewToken, Obeyed, Operation, Query};
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::work::Work;
 
 #[derive(Serialize, Deserialize)]
 pub struct GetClusterStatus {}

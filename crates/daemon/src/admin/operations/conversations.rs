@@ -9,10 +9,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::schema::{AccountName, After, RoomNames};
 use crate::admin::rooms::Rooms;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation};
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{AccountName, After, RoomNames};
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

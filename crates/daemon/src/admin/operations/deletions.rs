@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use super::accounts::UserAdd;
 use super::new_accounts::{check_local, note_on_predecessor};
+use crate::admin::api::schema::AccountName;
 use crate::admin::{AdminContext, AdminResult, Audit, Done, Effect, Operation};
-use crate::http::api::schema::AccountName;
 
 /// The account was added or deleted.
 #[derive(Serialize, Deserialize, JsonSchema, Debug)]

@@ -9,13 +9,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::schema::{EventCursor, WaitSeconds};
+use crate::admin::api::work::Work;
 use crate::admin::feed::cursor::{FeedCursor, Origin};
 use crate::admin::feed::event_json::EventJson;
 use crate::admin::feed::{self, PageBuilder};
 use crate::admin::{AdminContext, AdminError, AdminResult, LIST_MAX, Query};
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{EventCursor, WaitSeconds};
-use crate::http::api::work::Work;
 
 /// Stands for the cursor after all committed events.
 pub const NOW: &str = "now";

@@ -14,9 +14,9 @@ use serde_json::json;
 use tokio::time::timeout;
 
 use super::trash;
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::schema::FileUrl;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Reason};
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::FileUrl;
 
 /// How long the audit trail waits for the file's uploader. This outlasts a failover.
 const LOOKUP_MAX: Duration = Duration::from_secs(5);

@@ -14,9 +14,9 @@ use tokio::task::spawn_blocking;
 
 use super::teams::{WhichGroup, confirmed_meta};
 use super::{in_time, logins};
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::schema::{CsvText, GroupId, RowStateName, SheetText, restrict_texts};
 use crate::admin::{AdminContext, AdminError, AdminResult, Query};
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{CsvText, GroupId, RowStateName, SheetText, restrict_texts};
 use crate::sheet::Row;
 use crate::sheet::columns::ChosenColumns;
 use crate::sheet::invitees::{self, Invitee, Invitees};

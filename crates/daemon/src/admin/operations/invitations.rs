@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::names;
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::schema::{After, Invitation};
 use crate::admin::pages::{page, row};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Page, Query};
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{After, Invitation};
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 pub struct InvitationLine {

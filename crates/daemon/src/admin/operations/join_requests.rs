@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::unix_seconds;
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::schema::{AccountName, After, RoomName};
 use crate::admin::pages::{page, row};
 use crate::admin::{AdminContext, AdminResult, Audit, Operation, Page, Query, RoomChanged};
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{AccountName, After, RoomName};
 
 /// A request to join that waits for an answer.
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]

@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::resets::{self, ResetMade};
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::schema::AccountName;
 use crate::admin::{AdminContext, AdminResult, Audit, Operation};
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::AccountName;
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 pub struct LockedOut {

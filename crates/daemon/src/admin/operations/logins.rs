@@ -16,9 +16,9 @@ use super::accounts::WhichAccount;
 use super::new_accounts::{check_local, note_on_predecessor, subject_in_directory};
 use super::teams::{self, WhichGroup};
 use super::{former_meta, listed, names};
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::schema::{AccountName, GroupId, PersonName, SourceName, Subject};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, Operation, Query};
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{AccountName, GroupId, PersonName, SourceName, Subject};
 
 #[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -38,7 +38,7 @@ impl SourceKind {
     }
 }
 
-pub(crate) fn source_name(source: SourceKind) -> &'static str {
+pub fn source_name(source: SourceKind) -> &'static str {
     match source {
         SourceKind::Password => "password",
         SourceKind::Ldap => "ldap",

@@ -10,12 +10,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::in_time;
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::percent::encoded;
+use crate::admin::api::schema::{Address, JsonPayload, MessageId, MessageText, Nick, ReasonText, RoomName, RoomSubject};
+use crate::admin::api::validate::check_json;
 use crate::admin::rooms::Rooms;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, RoomChanged};
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::percent::encoded;
-use crate::http::api::schema::{Address, JsonPayload, MessageId, MessageText, Nick, ReasonText, RoomName, RoomSubject};
-use crate::http::api::validate::check_json;
 
 #[derive(Args, Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

@@ -6,11 +6,11 @@ use conclave_muc::service_request::ServiceRequest;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::schema::{AccountName, ReasonText, RoomName, Seconds};
 use crate::admin::cluster::units::span;
 use crate::admin::{AdminContext, AdminResult, Audit, Operation, RoomChanged};
 use crate::args::positive_seconds;
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{AccountName, ReasonText, RoomName, Seconds};
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

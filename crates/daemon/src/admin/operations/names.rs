@@ -12,10 +12,10 @@ use serde_json::json;
 
 use super::accounts::WhichAccount;
 use super::teams::WhichGroup;
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::schema::{AccountName, After, GroupId, PersonName};
 use crate::admin::pages::row;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, LIST_MAX, Operation, Page, Query};
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{AccountName, After, GroupId, PersonName};
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 pub struct NameLine {

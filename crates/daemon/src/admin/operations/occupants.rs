@@ -10,13 +10,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::unix_seconds;
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::schema::{After, Nick, ReasonText, Role, RoomName, Seconds};
 use crate::admin::node_states::parked::{self, RowSessions};
 use crate::admin::pages::{HOME_ROWS_ASKED, page_from_home};
 use crate::admin::rooms::OccupantLine;
 use crate::admin::{AdminContext, AdminResult, Audit, Operation, Page, Query, RoomChanged};
 use crate::args::positive_seconds;
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{After, Nick, ReasonText, Role, RoomName, Seconds};
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

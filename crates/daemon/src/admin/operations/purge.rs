@@ -19,10 +19,10 @@ use tokio::time::sleep;
 
 use super::archive::example_message;
 use super::in_time;
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::schema::{AccountName, PurgeCursor, ReasonText, RoomName, Time};
 use crate::admin::message_json::MessageJson;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, LIST_MAX, Operation, Reason, room_actions};
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{AccountName, PurgeCursor, ReasonText, RoomName, Time};
 use scan::Scan;
 
 /// The maximum number of retractions in one step. They take two seconds.

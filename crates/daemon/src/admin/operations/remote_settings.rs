@@ -8,9 +8,9 @@ use serde_json::json;
 
 use super::refusals::refused;
 use super::settings::{ListSettings, SetSetting, SettingChanged, SettingLine, erasing};
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::schema::{SettingKey, SettingValue};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Reason};
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{SettingKey, SettingValue};
 
 #[derive(Serialize, JsonSchema)]
 pub struct SettingList {

@@ -309,6 +309,7 @@ mod tests {
     use NodeStands::{Down, Drained, Invited, Leaving, Serving, Silent};
 
     use super::*;
+    use crate::fixtures;
 
     #[test]
     fn a_removal_needs_a_working_majority_of_the_future_voters() {
@@ -324,7 +325,7 @@ mod tests {
         ] {
             let future = [(None, (1..).take(stands.len()).collect())].into();
             let mut plan = RemovalPlan::default();
-            plan.check_voters(9, &future, &ClusterStatus::for_tests(stands), hung);
+            plan.check_voters(9, &future, &fixtures::status(stands), hung);
 
             let found = match plan.refusal(9, true) {
                 Some(_) => "refuse",
@@ -359,14 +360,14 @@ mod tests {
             (&[Serving, Serving, Down], false),
             (&[Serving, Serving], false),
         ] {
-            assert_eq!(ends_tolerance(&ClusterStatus::for_tests(stands), 1), ends, "{stands:?}");
+            assert_eq!(ends_tolerance(&fixtures::status(stands), 1), ends, "{stands:?}");
         }
     }
 
     #[test]
     fn a_removal_warns_if_it_leaves_only_two_zones() {
         for (zones, warns) in [("aabc", true), ("abcc", false), ("abcd", false), ("aaab", false)] {
-            let mut status = ClusterStatus::for_tests(&[Serving; 4]);
+            let mut status = fixtures::status(&[Serving; 4]);
             for (line, zone) in status.nodes.iter_mut().zip(zones.chars()) {
                 line.zone = Some(zone.to_string());
             }

@@ -13,10 +13,10 @@ use serde_json::json;
 use super::archive::Direction;
 use super::in_time;
 use super::refusals::ask_meta;
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::schema::{Address, DirectionName, Time};
 use crate::admin::rooms::Rooms;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Done, Effect, Operation, Query};
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{Address, DirectionName, Time};
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 pub struct ReportPage {

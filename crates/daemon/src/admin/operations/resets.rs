@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::accounts::WhichAccount;
+use crate::admin::api::calls::{Call, Verb};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation};
-use crate::http::api::calls::{Call, Verb};
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 pub struct ResetMade {

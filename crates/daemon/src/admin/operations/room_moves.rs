@@ -385,7 +385,7 @@ pub(super) fn parse(xml: &str) -> Result<Vec<Element>, AdminError> {
 }
 
 /// The last entry counts the omitted remarks. A report sorts its lines, so that entry must make sense alone.
-pub(crate) fn shortened(remarks: impl IntoIterator<Item = impl Display>) -> Vec<String> {
+pub fn shortened(remarks: impl IntoIterator<Item = impl Display>) -> Vec<String> {
     let mut list = ErrorList::new(REMARKS_MAX);
     for remark in remarks {
         list.push_with(|| format!("{remark:.REMARK_CHARS_MAX$}"));

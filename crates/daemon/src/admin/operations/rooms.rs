@@ -19,12 +19,12 @@ use serde_json::json;
 
 use super::trash;
 use super::{in_time, listed, unix_seconds};
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::schema::{Address, Affiliations, FormOptions, ReasonText, RoomName};
 use crate::admin::pages::page;
 use crate::admin::prefix::Prefix;
 use crate::admin::rooms::{IdleRoomLine, OptionLine, RoomRow, RoomShown};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, LIST_MAX, Operation, Page, Query, RoomChanged};
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{Address, Affiliations, FormOptions, ReasonText, RoomName};
 use combined::{DestroyIdle, ListRooms, ShowRoom};
 
 /// The options whose change can destroy a room or its messages, or open it. Their change is never routine.

@@ -12,13 +12,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::in_time;
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::schema::{Address, After};
 use crate::admin::cluster::ranges;
 use crate::admin::node_states::parked::{self, RowSessions};
 use crate::admin::pages::row;
 use crate::admin::rooms::Rooms;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, LIST_MAX, Operation, Page, Query};
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{Address, After};
 
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct SessionLine {

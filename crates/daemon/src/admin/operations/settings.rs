@@ -16,7 +16,7 @@ use super::trash::erase_now;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Query};
 use crate::{open_rooms, upload_host};
 
-pub(crate) const BACKEND_MISSING: &str = "rooms are guarded, but `backend_url` is not set: this node refuses the guarded \
+pub const BACKEND_MISSING: &str = "rooms are guarded, but `backend_url` is not set: this node refuses the guarded \
     requests of the rooms whose home it is. Set `backend_url` and `backend_secret_file`, and restart it";
 
 /// How long a change of the backend's settings waits for the shards. That is enough for a failover.

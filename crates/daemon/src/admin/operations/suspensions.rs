@@ -13,10 +13,10 @@ use super::accounts::{UserList, WhichAccount};
 use super::logins::SourceKind;
 use super::new_accounts::{create_for_entry, subject_in_directory};
 use super::{former_meta, names};
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::schema::{AccountName, SourceName, SuspensionReason};
 use crate::admin::pages::row;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Done, Effect, LIST_MAX, Operation, Page, Query};
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{AccountName, SourceName, SuspensionReason};
 
 /// The maximum length of a suspension's reason, in characters. Every node keeps it in memory.
 pub(crate) const REASON_CHARS_MAX: usize = 200;

@@ -18,10 +18,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::listed;
+use crate::admin::api::schema::{AccountName, After, GroupId, GroupName, LdapFilter, RoomName};
 use crate::admin::pages::page;
 use crate::admin::rooms::Rooms;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, Operation, Page, Query, Reason};
-use crate::http::api::schema::{AccountName, After, GroupId, GroupName, LdapFilter, RoomName};
 use change::{edit, local_meta, options, report};
 use replies::{GroupLine, GroupShown};
 

@@ -16,11 +16,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::listed;
+use crate::admin::api::calls::{Call, Verb};
+use crate::admin::api::schema::{Address, After, RoomName, TrashItemName, TrashKind};
 use crate::admin::pages::row;
 use crate::admin::rooms::Rooms as _;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Obeyed, Operation, Page, Query, Reason};
-use crate::http::api::calls::{Call, Verb};
-use crate::http::api::schema::{Address, After, RoomName, TrashItemName, TrashKind};
 use kind::{Kind, Selection};
 pub(super) use limits::erase_now;
 

@@ -63,7 +63,7 @@ impl Verify {
     }
 
     /// Takes the tickets for the next poll. A node that did not reply keeps its ticket.
-    pub(crate) fn continue_after(&mut self, nodes: &[NodeScrub]) {
+    pub fn continue_after(&mut self, nodes: &[NodeScrub]) {
         for NodeScrub { node, reply } in nodes {
             let Ok(reply) = reply else { continue };
             self.tickets.retain(|held| held.node != *node);

@@ -3,11 +3,11 @@
 use std::io::Write;
 use std::path::Path;
 
+use conclave_daemon::admin::call::CliError;
 use conclave_node::storage::backup::{BackupHeader, BackupReader, Contents};
 use conclave_xmpp::Timestamp;
 
 use super::{name_of, open, refused};
-use crate::admin::call::CliError;
 use crate::complaint::complain;
 
 /// Reads a backup to its end, which verifies it.

@@ -5,14 +5,14 @@ use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::Shutdown;
 use std::os::unix::net::UnixStream;
 
+use conclave_daemon::admin::backup::{Backup, BackupSpace, BackupWithFiles, KEPT, SILENCE_MAX, Uploads};
+use conclave_daemon::admin::call::{CliError, connect};
+use conclave_daemon::admin::client::AdminClient;
 use conclave_node::storage::backup::{BackupHeader, BackupReader, Contents};
 
 use super::check::{complain_with_advice, summary};
 use super::output::{INCOMPLETE, Output};
 use super::{CreateArgs, FileOptions, is_standard, refused};
-use crate::admin::backup::{Backup, BackupSpace, BackupWithFiles, KEPT, SILENCE_MAX, Uploads};
-use crate::admin::call::{CliError, connect};
-use crate::admin::client::AdminClient;
 use crate::cli::bulk::{NodeDisk, Space};
 
 const UNREAD_ADVICE: &str = "no running node can read them; look for `file_failed` in the nodes' logs";

@@ -9,6 +9,9 @@ use std::path::Path;
 use conclave_accounts::features::export::ExportCursor;
 use conclave_accounts::features::import::login::{self, Extraction};
 use conclave_config::Need;
+use conclave_daemon::admin::addresses::Domains;
+use conclave_daemon::admin::call::CliError;
+use conclave_daemon::terminal;
 use conclave_muc::moving::RoomHead;
 use conclave_node::storage::backup::{BackedUpAccount, BackedUpRoom, BackupReader, extract};
 use conclave_node::ticks;
@@ -16,13 +19,10 @@ use conclave_xmpp::{BareJid, Element, Timestamp, ns};
 use tempfile::TempDir;
 
 use super::{name_of, open, refused};
-use crate::admin::addresses::Domains;
-use crate::admin::call::CliError;
 use crate::cli::bulk::{Leftover, NodeDisk};
 use crate::cli::moving::folder::{ACCOUNTS, NewFile, check_unused};
 use crate::cli::moving::report::{Fate, Kind, Remark, Report};
 use crate::cli::moving::{Failure, room_file};
-use crate::terminal;
 
 /// What a deletion removes outside an account's own data. The import repeats these in its report.
 const LEFT_OUT: [&str; 3] = [

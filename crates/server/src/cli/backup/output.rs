@@ -6,12 +6,12 @@ use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 
 use conclave_config::Need;
+use conclave_daemon::admin::call::CliError;
 use conclave_node::storage::backup::{BackupHeader, BackupReader, Contents, begins_like_backup};
 use conclave_raft::directory::sync_parent;
 use conclave_xmpp::Timestamp;
 
 use super::{is_standard, no_terminal, refused};
-use crate::admin::call::CliError;
 use crate::cli::bulk::{Metered, NodeDisk, PartFile, Space, folder_of};
 use crate::complaint::complain;
 

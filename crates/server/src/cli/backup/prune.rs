@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use clap::Args;
+use conclave_daemon::admin::backup::SILENCE_MAX;
+use conclave_daemon::admin::call::CliError;
 use conclave_node::storage::backup::BackupReader;
 
 use super::output::INCOMPLETE;
 use super::{check, is_standard, refused};
-use crate::admin::backup::SILENCE_MAX;
-use crate::admin::call::CliError;
 use crate::cli::bulk::{NodeDisk, PartFile, folder_of};
 use crate::complaint::complain;
 

@@ -3,6 +3,9 @@
 use std::io::Write;
 use std::path::Path;
 
+use conclave_daemon::admin::call::CliError;
+use conclave_daemon::run::data_directory;
+use conclave_daemon::terminal;
 use conclave_meta::{Acme, FEATURE_LEVEL, FEATURE_LEVEL_MIN, Reconciled};
 use conclave_node::storage::backup::meta_in;
 use conclave_node::storage::restore::{self, Extras, Restored};
@@ -10,9 +13,6 @@ use conclave_xmpp::Timestamp;
 
 use super::check::{complain_of, summary};
 use super::{name_of, open, refused};
-use crate::admin::call::CliError;
-use crate::run::data_directory;
-use crate::terminal;
 
 pub(super) fn restore(
     file: &Path,

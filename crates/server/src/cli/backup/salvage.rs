@@ -3,14 +3,14 @@
 use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
+use conclave_daemon::admin::call::CliError;
+use conclave_daemon::run::data_directory;
 use conclave_node::storage::backup::{self, Omissions, SalvageError};
 
 use super::output::Output;
 use super::{is_standard, refused};
-use crate::admin::call::CliError;
 use crate::cli::bulk::NodeDisk;
 use crate::complaint::complain;
-use crate::run::data_directory;
 
 pub(super) fn salvage(file: &Path, dirs: &[PathBuf], without: Omissions<'_>, out: &mut impl Write) -> Result<(), CliError> {
     // No node runs, and a salvage may need all the space that there is.

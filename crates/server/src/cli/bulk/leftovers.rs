@@ -6,9 +6,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use conclave_daemon::run::Signals;
 use rustix::process::Signal;
-
-use crate::run::Signals;
 
 /// A shell reports this plus the signal's number for a command that a signal has ended.
 const EXIT_BY_SIGNAL: i32 = 128;

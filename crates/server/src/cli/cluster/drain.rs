@@ -5,17 +5,17 @@ use std::io::Write;
 use std::thread::sleep;
 
 use clap::Args;
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::cluster::{ClusterStatus, NodeLine};
+use conclave_daemon::admin::operations::cluster::{DrainIfSafe, DrainNode, GetClusterStatus};
+use conclave_daemon::admin::operations::undrain::{Undrain, Undrains};
+use conclave_daemon::admin::safe_stop::{CanStop, DrainWhenSafe, Drains, Linger, StopVerdict, StopWaits};
+use conclave_daemon::args::WhichNode;
 use conclave_meta::survival::AfterDrain;
 
 use super::polling::{AGAIN, Pending, Timeout, Waiting, poll};
 use super::say;
 use super::wait::look;
-use crate::admin::call::{CliError, obtain};
-use crate::admin::cluster::{ClusterStatus, NodeLine};
-use crate::admin::operations::cluster::{DrainIfSafe, DrainNode, GetClusterStatus};
-use crate::admin::operations::undrain::{Undrain, Undrains};
-use crate::admin::safe_stop::{CanStop, DrainWhenSafe, Drains, Linger, StopVerdict, StopWaits};
-use crate::args::WhichNode;
 
 #[derive(Args, Debug)]
 pub struct ClusterDrain {

@@ -2,12 +2,14 @@
 
 use std::io::Write;
 
-use crate::admin::call::{CliError, obtain};
-use crate::admin::cluster::utc;
-use crate::admin::events::{GetEvents, NodeEvent, NodeEvents};
-use crate::args::{AsJson, WhichNode};
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::cluster::utc;
+use conclave_daemon::admin::events::{GetEvents, NodeEvent, NodeEvents};
+use conclave_daemon::args::WhichNode;
+use conclave_daemon::terminal;
+
+use crate::args::AsJson;
 use crate::cli::listing;
-use crate::terminal;
 
 pub(super) fn show(form: &AsJson, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let NodeEvents { events } = obtain(which, &GetEvents {})?;

@@ -1,7 +1,7 @@
 //! Formats a node's statistics as short, readable cells of the status table.
 
-use crate::admin::cluster::units::{bytes, span};
-use crate::admin::cluster::{NodeFigures, NodeLine, NodeStands, day};
+use conclave_daemon::admin::cluster::units::{bytes, span};
+use conclave_daemon::admin::cluster::{NodeFigures, NodeLine, NodeStands, day};
 
 /// The node's uptime, sessions, rooms, free disk space and certificate expiry. `now` is in Unix seconds.
 pub(super) fn cells(node: &NodeLine, now: u64) -> [String; 5] {

@@ -5,9 +5,10 @@ use std::io::Write;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use conclave_daemon::admin::call::CliError;
+use conclave_daemon::admin::cluster::{ClusterStatus, NodeProgress};
+
 use super::say;
-use crate::admin::call::CliError;
-use crate::admin::cluster::{ClusterStatus, NodeProgress};
 
 /// The interval at which a command polls the node.
 pub(super) const AGAIN: Duration = Duration::from_secs(1);
@@ -130,14 +131,15 @@ pub(crate) fn poll<T>(timeout: Timeout, out: &mut impl Write, look: impl Fn() ->
 
 #[cfg(test)]
 mod tests {
+    use conclave_daemon::admin::cluster::NodeStands;
     use conclave_node::shards::inventory::{NodeInventory, SnapshotProgress};
 
     use super::*;
-    use crate::admin::cluster::NodeStands;
+    use crate::fixtures;
 
     #[test]
     fn an_unfinished_snapshot_restarts_the_timeout_but_its_repetition_does_not() {
-        let mut status = ClusterStatus::for_tests(&[NodeStands::Serving; 3]);
+        let mut status = fixtures::status(&[NodeStands::Serving; 3]);
         let mut waiting = Waiting::begin(Timeout::of(None));
 
         for (group, steps, restarts) in [(1, 5, true), (1, 9, true), (1, 2, false), (1, 9, false), (2, 3, true)] {

@@ -3,19 +3,19 @@
 use std::io::{self, IsTerminal, Write};
 
 use clap::Args;
+use conclave_daemon::admin::call::{CliError, obey, obtain};
+use conclave_daemon::admin::cluster::ClusterStatus;
+use conclave_daemon::admin::cluster::units::bytes;
+use conclave_daemon::admin::identity;
+use conclave_daemon::admin::operations::cluster::{PlanRemoval, RemoveAcceptingLoss, RemoveNode};
+use conclave_daemon::admin::operations::removal::{CancelRemoval, RemovalPlan, tolerance_warning};
+use conclave_daemon::args::WhichNode;
 use conclave_meta::survival::{Fault, NodeFault};
 
 use super::drain::status;
 use super::polling::{Pending, Timeout, poll};
 use super::say;
 use super::wait::settled;
-use crate::admin::call::{CliError, obey, obtain};
-use crate::admin::cluster::ClusterStatus;
-use crate::admin::cluster::units::bytes;
-use crate::admin::identity;
-use crate::admin::operations::cluster::{PlanRemoval, RemoveAcceptingLoss, RemoveNode};
-use crate::admin::operations::removal::{CancelRemoval, RemovalPlan, tolerance_warning};
-use crate::args::WhichNode;
 use crate::cli::question::confirm;
 
 #[derive(Args, Debug)]

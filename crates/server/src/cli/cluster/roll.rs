@@ -4,6 +4,9 @@ use std::io::Write;
 use std::process::Command;
 
 use clap::Args;
+use conclave_daemon::admin::call::CliError;
+use conclave_daemon::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
+use conclave_daemon::args::WhichNode;
 use conclave_meta::FEATURE_LEVEL_MIN;
 use conclave_node::accounts::source_health::LoginProbe;
 use conclave_node::membership::too_old;
@@ -12,10 +15,7 @@ use super::drain::{after_drain, await_drained, drain_when_safe, status};
 use super::polling::Timeout;
 use super::say;
 use super::wait::{caught_up, until};
-use crate::admin::call::CliError;
-use crate::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
-use crate::admin::node_command::filled_in;
-use crate::args::WhichNode;
+use crate::node_command::filled_in;
 
 pub(super) const HELP: &str = "\
 COMMAND runs in a shell on this machine, once for each node. In it, {node} is replaced with the node number, {address} with the \
@@ -175,14 +175,16 @@ fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut im
 
 #[cfg(test)]
 mod tests {
+    use conclave_daemon::admin::cluster::GroupLine;
+
     use super::*;
-    use crate::admin::cluster::GroupLine;
+    use crate::fixtures;
 
     #[test]
     fn an_interrupted_node_is_rolled_first_and_the_leader_of_meta_last() {
         use NodeStands::{Down, Drained, Invited, Serving};
         let stands = [Serving, Serving, Drained, Down, Invited];
-        let nodes = (1..).zip(stands).map(|(node, stands)| NodeLine::for_tests(node, stands)).collect();
+        let nodes = (1..).zip(stands).map(|(node, stands)| fixtures::node(node, stands)).collect();
         let meta = GroupLine { leader: Some(1), voters: vec![1, 2, 3], ..GroupLine::default() };
         let status = ClusterStatus::new("c".to_owned(), 1, 3, nodes, vec![meta]);
         assert_eq!(in_turn(&status).iter().map(|node| node.node).collect::<Vec<_>>(), [3, 4, 2, 1]);

@@ -1,11 +1,11 @@
 //! `conclave cluster status` for a node that has not yet registered with meta.
 
+use conclave_daemon::admin::cluster::ClusterHealth;
+use conclave_daemon::admin::startup::Starting;
+use conclave_daemon::terminal;
 use serde_json::{Value, json};
 
 use super::table::{aligned, wrapped};
-use crate::admin::cluster::ClusterHealth;
-use crate::admin::startup::Starting;
-use crate::terminal;
 
 const ADVICE: &str = "if the other nodes are down, start them. If their disks are lost, stop this node, and recover its data with \
                       `conclave backup salvage`";

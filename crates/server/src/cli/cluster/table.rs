@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use conclave_daemon::admin::cluster::units::bytes;
+use conclave_daemon::admin::cluster::{
+    AwaitedMoves, ClusterHealth, ClusterStatus, GroupLine, LAG_OF_EMPTY_MIN, MoveLine, NodeLine, NodeStands, ranges, utc,
+};
+use conclave_daemon::terminal::{self, escaped};
 use conclave_meta::wholeness::Wholeness;
 
 use super::figures;
-use crate::admin::cluster::units::bytes;
-use crate::admin::cluster::{
-    AwaitedMoves, ClusterHealth, ClusterStatus, GroupLine, LAG_OF_EMPTY_MIN, MoveLine, NodeLine, NodeStands, ranges, utc,
-};
-use crate::terminal::{self, escaped};
 
 /// The assumed width of the terminal, in columns.
 const WIDTH: usize = 120;

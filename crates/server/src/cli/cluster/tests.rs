@@ -4,15 +4,16 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use clap::Parser;
+use conclave_daemon::admin::Target;
+use conclave_daemon::admin::cluster::{ClusterStatus, GroupLine, Membership, NodeFigures, NodeLine, NodeStands, Upgraded};
+use conclave_daemon::admin::events::NodeEvent;
 use expect_test::expect;
 
 use super::*;
-use crate::admin::cluster::{ClusterStatus, GroupLine, Membership, NodeFigures, NodeLine, NodeStands, Upgraded};
-use crate::admin::events::NodeEvent;
-use crate::admin::{Target, scripted_node};
 use crate::cli::args::ConclaveArgs;
 use crate::cli::program;
-use crate::run::tests::lone_node;
+use crate::fixtures::{self, StatusExt, lone_node};
+use crate::scripted_node;
 
 /// A cluster that records its requests. Before the third upgrade the last node gets the new version.
 #[derive(Default)]
@@ -75,9 +76,9 @@ fn three() -> ClusterStatus {
             certificate_end: Some(NOW + 80 * 24 * 3600),
             ..NodeFigures::default()
         });
-        NodeLine { version, feature_level, incarnation, figures, ..NodeLine::for_tests(node, stands) }
+        NodeLine { version, feature_level, incarnation, figures, ..fixtures::node(node, stands) }
     };
-    let group = |shard, leader, behind: &[(u32, u64)]| GroupLine::for_tests(shard, leader, &[1, 2, 3], behind);
+    let group = |shard, leader, behind: &[(u32, u64)]| fixtures::group(shard, leader, &[1, 2, 3], behind);
     let mut groups = vec![group(None, Some(1), &[])];
     groups.extend((0..5).map(|shard| group(Some(shard), Some(1 + u32::from(shard) % 2), &[])));
     groups.push(GroupLine { committed: None, applied: None, ..group(Some(5), None, &[]) });
@@ -138,8 +139,8 @@ fn a_cluster_is_seen_at_a_glance() {
           2026-10-29 01:59:00 UTC  shards 0, 2, 4 moved to node 1; node 3 crashed; unavailable for 0.2 s
     "#]]
     .assert_eq(&table::of(&three()));
-    let alone = NodeLine { feature_level: 2, ..NodeLine::for_tests(1, NodeStands::Serving) };
-    let group = |shard| GroupLine::for_tests(shard, Some(1), &[1], &[]);
+    let alone = NodeLine { feature_level: 2, ..fixtures::node(1, NodeStands::Serving) };
+    let group = |shard| fixtures::group(shard, Some(1), &[1], &[]);
     let groups = [None].into_iter().chain((0..16).map(Some)).map(group).collect();
     expect![[r#"
         healthy

@@ -2,21 +2,21 @@
 
 use std::io::Write;
 
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::cluster::Upgraded;
+use conclave_daemon::admin::operations::cluster::Upgrade;
+use conclave_daemon::admin::operations::rooms::RoomList;
+use conclave_daemon::args::WhichNode;
+use conclave_daemon::terminal;
 use conclave_meta::Limit;
 use conclave_muc::summary::LIMITS_ONLY_HIDE;
 use conclave_xmpp::Feature;
 
 use super::say;
-use crate::admin::call::{CliError, obtain};
-use crate::admin::cluster::Upgraded;
-use crate::admin::operations::cluster::Upgrade;
-use crate::admin::operations::rooms::RoomList;
-use crate::args::WhichNode;
 use crate::cli::room::ROOM_LIMITS;
 use crate::cli::setup::{self, Retention};
 use crate::cli::{effect, listing};
 use crate::complaint::complain;
-use crate::terminal;
 
 pub(super) fn run(node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let Upgraded { from, to, notes } = obtain(node, &Upgrade {})?;

@@ -6,16 +6,16 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::cluster::NodeProgress;
+use conclave_daemon::admin::cluster::units::bytes;
+use conclave_daemon::admin::operations::verify::{NodeScrub, Scrubs, Verify};
+use conclave_daemon::args::WhichNode;
 use conclave_node::shards::inventory::ReplicaScrub;
 use conclave_node::storage::scrub::Unscrubbed;
 
 use super::polling::{Timeout, Waiting};
 use super::say;
-use crate::admin::call::{CliError, obtain};
-use crate::admin::cluster::NodeProgress;
-use crate::admin::cluster::units::bytes;
-use crate::admin::operations::verify::{NodeScrub, Scrubs, Verify};
-use crate::args::WhichNode;
 
 /// The shortest time between two polls. A node that still reads delays its reply for as long.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

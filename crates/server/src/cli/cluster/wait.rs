@@ -5,14 +5,14 @@ use std::io::Write;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use conclave_daemon::admin::call::CliError;
+use conclave_daemon::admin::client::ClientError;
+use conclave_daemon::admin::cluster::{AwaitedMoves, ClusterStatus, LAG_OF_EMPTY_MIN};
+use conclave_daemon::args::WhichNode;
 
 use super::drain::status;
 use super::polling::{Pending, Timeout, poll};
 use super::say;
-use crate::admin::call::CliError;
-use crate::admin::client::ClientError;
-use crate::admin::cluster::{AwaitedMoves, ClusterStatus, LAG_OF_EMPTY_MIN};
-use crate::args::WhichNode;
 
 /// A wait fails once the moves have been blocked for this long. A node frees the space of a moved shard within seconds.
 const BLOCKED_MAX: Duration = Duration::from_secs(15);

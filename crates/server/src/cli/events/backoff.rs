@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
+use conclave_daemon::terminal;
 use conclave_node::seed;
 use tracing::{info, warn};
-
-use crate::terminal;
 
 /// The shortest pause. It spares a receiver that is starting.
 const PAUSE_MIN: Duration = Duration::from_secs(1);

@@ -6,6 +6,8 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use clap::Args;
+use conclave_daemon::admin::operations::feed::FeedPage;
+use conclave_daemon::terminal;
 use serde_json::Value;
 use tracing::info;
 
@@ -15,8 +17,6 @@ use super::metrics::ForwarderMetrics;
 use super::receiver::{Delivery, Failure, Receiver, id_of};
 use super::set_aside;
 use super::source::{ReadError, Source};
-use crate::admin::operations::feed::FeedPage;
-use crate::terminal;
 
 #[derive(Args, Debug)]
 pub(super) struct ForwardArgs {

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
+use conclave_daemon::http::listener::{self, Routes};
+use conclave_daemon::http::{answer, text};
 use conclave_node::telemetry::metrics::{Counter, Format, Gauge};
 use conclave_node::{listeners, tasks};
 use conclave_xmpp::Timestamp;
@@ -17,9 +19,6 @@ use prometheus_client::registry::{Registry, Unit};
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 use tracing::info;
-
-use crate::http::listener::{self, Routes};
-use crate::http::{answer, text};
 
 #[derive(Clone, Default)]
 pub(super) struct ForwarderMetrics {

@@ -3,7 +3,7 @@
 //! A status rarely tells whether a page is too large, too slow, or has one bad event. Smaller pages help in each case: in the
 //! last, the events before the bad one get through, and the log can name it.
 
-use crate::admin::LIST_MAX;
+use conclave_daemon::admin::LIST_MAX;
 
 pub(super) struct PageSize {
     pub limit: usize,

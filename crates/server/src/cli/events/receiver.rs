@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use conclave_daemon::backend::signing::Secrets;
 use conclave_logins::{Endpoint, EndpointSettings, LiveFile};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -9,7 +10,6 @@ use tracing::warn;
 
 use super::forward::ForwardArgs;
 use super::page_size::PageSize;
-use crate::backend::signing::Secrets;
 
 /// How long the receiver may take for a page. The Standard Webhooks specification recommends at least this.
 const POST_MAX: Duration = Duration::from_secs(15);

@@ -6,15 +6,14 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use conclave_config::read_secret;
+use conclave_daemon::admin::client::AdminClient;
+use conclave_daemon::admin::operations::feed::{FeedPage, FeedRead, NOW};
+use conclave_daemon::admin::operations::settings::{ListSettings, SettingLines};
+use conclave_daemon::admin::{Reason, Refusal, Response, SocketRequest};
+use conclave_daemon::args::WhichNode;
 use conclave_logins::{Endpoint, EndpointSettings, HttpResponse, LiveFile};
 use serde_json::Value;
 use tracing::{info, warn};
-
-use crate::admin::client::AdminClient;
-use crate::admin::operations::feed::{FeedPage, FeedRead, NOW};
-use crate::admin::operations::settings::{ListSettings, SettingLines};
-use crate::admin::{Reason, Refusal, Response, SocketRequest};
-use crate::args::WhichNode;
 
 /// How long a node may hold a call. It is short, because a node that is cut off from the others says so only then.
 const WAIT_SECONDS: u64 = 5;

@@ -5,12 +5,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use conclave_config::Addresses;
+use conclave_daemon::admin::operations::upkeep::GetStatus;
+use conclave_daemon::admin::{NodeStatus, SocketRequest, socket};
+use conclave_daemon::args::WhichNode;
 use tempfile::tempdir;
 
 use super::{get, reachable, run};
-use crate::admin::operations::upkeep::GetStatus;
-use crate::admin::{NodeStatus, SocketRequest, scripted_node, socket};
-use crate::args::WhichNode;
+use crate::scripted_node;
 
 /// Answers one request for `/healthz`.
 fn http(status: &'static str, text: &'static str) -> SocketAddr {

@@ -5,14 +5,14 @@ use std::ops::ControlFlow;
 use std::path::PathBuf;
 
 use conclave_accounts::features::import::{AccountPlan, budget, login};
+use conclave_daemon::admin::IMPORT_BYTES_MAX;
+use conclave_daemon::admin::operations::account_moves::LoginSource;
 use conclave_xmpp::element::Attribute;
 use conclave_xmpp::parser::{Budget, DocumentError};
 use conclave_xmpp::{Element, ns};
 
 use super::folder::{self, XmlFile};
 use super::include;
-use crate::admin::IMPORT_BYTES_MAX;
-use crate::admin::operations::account_moves::LoginSource;
 
 /// An account must fit into one request, and JSON can double its size.
 const USER_BYTES_MAX: usize = IMPORT_BYTES_MAX / 2 - 8 * 1024;

@@ -3,6 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
+use conclave_daemon::admin::call::CliError;
+use conclave_daemon::admin::operations::account_moves::{AccountImport, ImportAccount, LoginSource, Merge};
+use conclave_daemon::admin::operations::room_moves::{ImportTerms, shortened};
+use conclave_daemon::args::WhichNode;
 use conclave_node::locks::Locked;
 use conclave_xmpp::{BareJid, JidError, Mechanism};
 
@@ -11,10 +15,6 @@ use super::account_survey::Survey;
 use super::message_import::{Receiver, Receivers};
 use super::report::{Fate, Kind, Remark, Report};
 use super::{Failure, ask, in_parallel, progress};
-use crate::admin::call::CliError;
-use crate::admin::operations::account_moves::{AccountImport, ImportAccount, LoginSource, Merge};
-use crate::admin::operations::room_moves::{ImportTerms, shortened};
-use crate::args::WhichNode;
 
 /// What the operator has chosen for the accounts.
 #[derive(Clone, Copy)]

@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
+use conclave_daemon::admin::call::CliError;
+use conclave_daemon::admin::operations::room_moves::shortened;
 use conclave_xmpp::parser::CUT_SHORT;
 
 use super::account_file::{AccountFile, Entry, Group, User, entries};
 use super::folder::files_in;
 use super::progress;
 use super::report::{Remark, Report};
-use crate::admin::call::CliError;
-use crate::admin::operations::room_moves::shortened;
 
 const EJABBERD_CRASH: &str = ". The export of ejabberd 25.08 and later stops at a banned account: lift its ban for the export, and \
 suspend it here afterwards";

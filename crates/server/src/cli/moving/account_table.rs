@@ -1,6 +1,6 @@
 //! Reads names and passwords from a spreadsheet.
 
-use crate::sheet::{FULL_NAME, Header, NAME, Record, Row, Sheet, check_intact};
+use conclave_daemon::sheet::{FULL_NAME, Header, NAME, Record, Row, Sheet, check_intact};
 
 const PASSWORD: [&str; 3] = ["password", "passwd", "pass"];
 

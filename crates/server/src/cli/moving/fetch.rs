@@ -10,6 +10,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use conclave_daemon::admin::call::CliError;
 use conclave_muc::moving::RoomHead;
 use conclave_xmpp::BareJid;
 use indicatif::ProgressBar;
@@ -20,7 +21,6 @@ use super::folder::{ROOMS, files_in, path_of};
 use super::report::{Fate, Kind, Remark, Report};
 use super::room_file::RoomWriter;
 use super::{Failure, progress};
-use crate::admin::call::CliError;
 use crate::cli::bulk::NodeDisk;
 
 const HELP: &str = "Needs no node. The password comes from --password-file, CONCLAVE_PASSWORD or a prompt. Run the command again \

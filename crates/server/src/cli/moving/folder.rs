@@ -6,11 +6,11 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use conclave_config::Need;
+use conclave_daemon::admin::call::CliError;
 use conclave_xmpp::BareJid;
 use conclave_xmpp::parser::Document;
 use sha2::{Digest, Sha256};
 
-use crate::admin::call::CliError;
 use crate::cli::bulk::{NodeDisk, PartFile};
 
 pub(in crate::cli) const ACCOUNTS: &str = "accounts";

@@ -4,6 +4,11 @@
 
 use std::collections::BTreeSet;
 
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::operations::room_moves::{ImportTerms, shortened};
+use conclave_daemon::admin::operations::teams::replies::{GroupLine, GroupShown};
+use conclave_daemon::admin::operations::teams::{GroupAdd, GroupCreate, GroupList, GroupRemove, GroupShow, WhichGroup};
+use conclave_daemon::args::WhichNode;
 use conclave_meta::{Team, Teams};
 use conclave_xmpp::BareJid;
 
@@ -11,11 +16,6 @@ use super::account_file::Group;
 use super::account_import::account;
 use super::report::{Fate, Kind, Remark, Report};
 use super::{Failure, ask};
-use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::room_moves::{ImportTerms, shortened};
-use crate::admin::operations::teams::replies::{GroupLine, GroupShown};
-use crate::admin::operations::teams::{GroupAdd, GroupCreate, GroupList, GroupRemove, GroupShow, WhichGroup};
-use crate::args::WhichNode;
 use crate::cli::listing;
 
 /// That many of the longest names fit into one request.

@@ -4,6 +4,9 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
+use conclave_daemon::admin::call::CliError;
+use conclave_daemon::admin::operations::account_moves::LoginSource;
+use conclave_daemon::args::WhichNode;
 
 use super::account_import::Choices;
 use super::account_survey::{Survey, is_from_ejabberd, survey};
@@ -12,9 +15,6 @@ use super::folder::{ACCOUNTS, ROOMS, files_in, unlisted};
 use super::report::{Remark, Report};
 use super::room_import::RoomChoices;
 use super::{account_import, group_import, message_import, missing_accounts, room_import, sources, terms};
-use crate::admin::call::CliError;
-use crate::admin::operations::account_moves::LoginSource;
-use crate::args::WhichNode;
 
 const HELP: &str = "FOLDER/accounts has files of XEP-0227, from `prosodyctl mod_conclave_export` or `ejabberdctl export_piefxis`. FOLDER/rooms \
 has the files of `conclave import fetch`. Run the command again to continue after an interruption, or to bring over what has \

@@ -8,6 +8,10 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Mutex;
 
+use conclave_daemon::admin::call::CliError;
+use conclave_daemon::admin::operations::message_moves::{DirectBatch, DirectImport, ImportDirectMessages};
+use conclave_daemon::admin::operations::room_moves::ImportTerms;
+use conclave_daemon::args::WhichNode;
 use conclave_node::locks::Locked;
 use conclave_node::ticks;
 use conclave_xmpp::{BareJid, Timestamp};
@@ -19,10 +23,6 @@ use super::account_file::{AccountFile, FileMessage, read_messages};
 use super::account_survey::Survey;
 use super::report::{Fate, Kind, Report};
 use super::{Failure, ask, in_parallel, progress};
-use crate::admin::call::CliError;
-use crate::admin::operations::message_moves::{DirectBatch, DirectImport, ImportDirectMessages};
-use crate::admin::operations::room_moves::ImportTerms;
-use crate::args::WhichNode;
 
 /// The accounts that equal their files, or will, by the name that the file gives them.
 pub(super) type Receivers = BTreeMap<String, Receiver>;

@@ -4,6 +4,12 @@
 use std::collections::BTreeSet;
 use std::sync::Mutex;
 
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::operations::account_moves::FindUnusedImports;
+use conclave_daemon::admin::operations::accounts::UserList;
+use conclave_daemon::admin::operations::room_moves::ImportTerms;
+use conclave_daemon::admin::operations::suspensions::{UserLines, UserSuspend};
+use conclave_daemon::args::WhichNode;
 use conclave_node::locks::Locked;
 use conclave_xmpp::BareJid;
 
@@ -11,12 +17,6 @@ use super::account_import::account;
 use super::account_survey::Survey;
 use super::report::{Fate, Kind, Remark, Report};
 use super::{ask, in_parallel};
-use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::account_moves::FindUnusedImports;
-use crate::admin::operations::accounts::UserList;
-use crate::admin::operations::room_moves::ImportTerms;
-use crate::admin::operations::suspensions::{UserLines, UserSuspend};
-use crate::args::WhichNode;
 use crate::cli::listing;
 
 /// The node asks a home about each name, and that many of the longest names fit into one request.

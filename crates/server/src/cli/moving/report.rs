@@ -5,12 +5,12 @@ use std::fmt::Display;
 use std::io::Write;
 use std::sync::Mutex;
 
+use conclave_daemon::admin::call::CliError;
+use conclave_daemon::terminal;
 use conclave_node::locks::Locked;
 
 use super::Failure;
 use super::links::SharedLinks;
-use crate::admin::call::CliError;
-use crate::terminal;
 
 /// What is counted.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

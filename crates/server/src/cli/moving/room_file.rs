@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
+use conclave_daemon::admin::Exported;
+use conclave_daemon::admin::call::CliError;
 use conclave_muc::moving::{ArchivePage, NS, RoomHead};
 use conclave_xmpp::parser::DocumentError;
 use conclave_xmpp::{BareJid, Element, Fragment, Timestamp, ns, stanza_text};
 
 use super::Failure;
 use super::folder::{self, NewFile, ROOMS, XmlFile};
-use crate::admin::Exported;
-use crate::admin::call::CliError;
 use crate::cli::bulk::NodeDisk;
 
 /// Reads the archive of a room's file.

@@ -4,6 +4,10 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
+use conclave_daemon::admin::IMPORT_BYTES_MAX;
+use conclave_daemon::admin::call::CliError;
+use conclave_daemon::admin::operations::room_moves::{ImportMessages, ImportRoom, ImportStep, ImportTerms, PartEnd, RoomImport};
+use conclave_daemon::args::WhichNode;
 use conclave_muc::moving::{ImportedMessage, RoomHead};
 use conclave_node::locks::Locked;
 use conclave_xmpp::BareJid;
@@ -15,10 +19,6 @@ use super::export::read_page;
 use super::report::{Fate, Kind, Remark, Report};
 use super::room_file::RoomReader;
 use super::{Failure, ask, in_parallel, progress};
-use crate::admin::IMPORT_BYTES_MAX;
-use crate::admin::call::CliError;
-use crate::admin::operations::room_moves::{ImportMessages, ImportRoom, ImportStep, ImportTerms, PartEnd, RoomImport};
-use crate::args::WhichNode;
 
 const HELD_BACK: &str = "what would undo a later decision. The rest of the room is imported; --widen imports this too";
 

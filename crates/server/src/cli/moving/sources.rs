@@ -1,8 +1,8 @@
 //! `--source`: how the accounts of another server's files log in. A name tells nothing: a local `romeo` and the directory's
 //! `romeo` can be two people.
 
-use crate::admin::call::CliError;
-use crate::admin::operations::account_moves::LoginSource;
+use conclave_daemon::admin::call::CliError;
+use conclave_daemon::admin::operations::account_moves::LoginSource;
 
 /// Fails unless `chosen` suits a node with these `sources`. `is_needed` says whether any account's file names no source.
 pub(super) fn check_choice(chosen: Option<LoginSource>, sources: &[LoginSource], is_needed: bool) -> Result<(), CliError> {

@@ -5,19 +5,19 @@ use std::path::PathBuf;
 
 use clap::Args;
 use conclave_accounts::features::import::login::check_password;
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::operations::accounts::{UserAdd, UserCheck, UserPassword, WhichAccount};
+use conclave_daemon::admin::operations::deletions::UserAddNew;
+use conclave_daemon::admin::operations::names::{UserName, UserSetName};
+use conclave_daemon::admin::operations::upkeep::GetStatus;
+use conclave_daemon::args::WhichNode;
+use conclave_daemon::sheet::{self, Row};
 use conclave_meta::FullName;
 use conclave_xmpp::BareJid;
 
 use super::account_table::NewAccount;
 use super::report::{Fate, Kind, Remark, Report};
 use super::{Failure, account_table, ask, progress};
-use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::accounts::{UserAdd, UserCheck, UserPassword, WhichAccount};
-use crate::admin::operations::deletions::UserAddNew;
-use crate::admin::operations::names::{UserName, UserSetName};
-use crate::admin::operations::upkeep::GetStatus;
-use crate::args::WhichNode;
-use crate::sheet::{self, Row};
 
 #[derive(Args, Debug)]
 pub struct UserImport {

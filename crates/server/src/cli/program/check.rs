@@ -12,6 +12,11 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use conclave_config::{AccountsAt, InForce, ServiceTerms, Settings};
+use conclave_daemon::acme::Ca;
+use conclave_daemon::admin::operations::settings::BACKEND_MISSING;
+use conclave_daemon::backend::Backend;
+use conclave_daemon::run::root_certificates;
+use conclave_daemon::upload_host;
 use conclave_logins::Sources;
 use conclave_meta::ServiceSettings;
 use conclave_node::listeners::descriptors::{self, Purpose};
@@ -20,11 +25,6 @@ use conclave_streams::peers::Setup;
 use conclave_streams::tls::Tls;
 use conclave_streams::web_chat::WebChat;
 
-use crate::acme::Ca;
-use crate::admin::operations::settings::BACKEND_MISSING;
-use crate::backend::Backend;
-use crate::run::root_certificates;
-use crate::upload_host;
 use running_node::RunningNode;
 
 /// The width of the column of setting values, in characters. A longer value pushes the next column to the right.
@@ -198,7 +198,7 @@ fn web_chat(settings: &Settings, findings: &mut Findings) {
 fn peers(settings: &Settings, findings: &mut Findings) {
     const TOPIC: &str = "gateway";
     let tls = settings.certificate.as_ref().and_then(|files| Tls::load(files).ok()).map(|tls| tokio::sync::watch::channel(tls).1);
-    let tls = tls.or_else(|| Some(crate::run::certificate::initial(settings).ok()??.current()));
+    let tls = tls.or_else(|| Some(conclave_daemon::run::certificate::initial(settings).ok()??.current()));
     match Setup::load(settings, tls.as_ref()) {
         Err(cause) => findings.fail(TOPIC, cause),
         Ok(setup) if setup.warnings.is_empty() && settings.has_gateway(settings.accounts) => {
@@ -214,7 +214,7 @@ fn block_on<T>(probe: impl Future<Output = T>) -> std::io::Result<T> {
 
 /// Checks the open-file limit, after raising it to the hard limit as a starting node does.
 fn open_files(settings: &Settings, findings: &mut Findings) {
-    crate::run::open_files::raise();
+    conclave_daemon::run::open_files::raise();
     descriptors::reserve_for(settings.shards.into());
     let (limit, clients) = (descriptors::limit(), descriptors::connections_max(Purpose::Client));
     let text = format!("the limit of this process is {limit}, which allows {clients} clients");

@@ -2,14 +2,16 @@
 
 use std::io::Write;
 
-use crate::admin::call::{CliError, connect};
-use crate::admin::cluster::day;
-use crate::admin::operations::rooms::{RoomDestroy, RoomIdle};
-use crate::admin::rooms::IdleRoomLine;
-use crate::admin::{Reason, Refusal, RoomChanged};
-use crate::args::{AsJson, WhichNode};
+use conclave_daemon::admin::call::{CliError, connect};
+use conclave_daemon::admin::cluster::day;
+use conclave_daemon::admin::operations::rooms::{RoomDestroy, RoomIdle};
+use conclave_daemon::admin::rooms::IdleRoomLine;
+use conclave_daemon::admin::{Reason, Refusal, RoomChanged};
+use conclave_daemon::args::WhichNode;
+use conclave_daemon::terminal;
+
+use crate::args::AsJson;
 use crate::cli::listing;
-use crate::terminal;
 
 /// Lists the idle rooms, as in `garden@conference.example.org: last used on 2026-01-31`.
 pub(super) fn list(days: u32, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {

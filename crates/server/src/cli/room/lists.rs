@@ -1,15 +1,17 @@
 //! The lists that the subcommands of `conclave room` print.
 
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::cluster::utc;
+use conclave_daemon::admin::node_states::parked::remark;
+use conclave_daemon::admin::operations::affiliations::{RoomAffiliations, RoomModerations};
+use conclave_daemon::admin::operations::join_requests::RoomRequests;
+use conclave_daemon::admin::operations::occupants::RoomOccupants;
+use conclave_daemon::admin::operations::rooms::{OptionLines, RoomList, RoomOptions, RoomShow};
+use conclave_daemon::admin::rooms::OptionLine;
+use conclave_daemon::args::WhichNode;
+
 use super::of_room;
-use crate::admin::call::{CliError, obtain};
-use crate::admin::cluster::utc;
-use crate::admin::node_states::parked::remark;
-use crate::admin::operations::affiliations::{RoomAffiliations, RoomModerations};
-use crate::admin::operations::join_requests::RoomRequests;
-use crate::admin::operations::occupants::RoomOccupants;
-use crate::admin::operations::rooms::{OptionLines, RoomList, RoomOptions, RoomShow};
-use crate::admin::rooms::OptionLine;
-use crate::args::{AsJson, ListArgs, WhichNode};
+use crate::args::{AsJson, ListArgs};
 use crate::cli::listing;
 
 /// Lists the rooms, as in `garden@conference.example.org: 3 occupants, 1 of them detached; persistent, members-only`.

@@ -1,14 +1,15 @@
 //! `conclave room messages` and `conclave room message`.
 
+use conclave_daemon::admin::call::{CliError, connect, obtain};
+use conclave_daemon::admin::message_json::MessageJson;
+use conclave_daemon::admin::operations::archive::{RoomMessage, RoomMessages};
+use conclave_daemon::args::WhichNode;
+use conclave_daemon::terminal;
 use conclave_xmpp::{ns, stanza_text};
 
-use crate::admin::call::{CliError, connect, obtain};
-use crate::admin::message_json::MessageJson;
-use crate::admin::operations::archive::{RoomMessage, RoomMessages};
-use crate::args::{AsJson, WhichNode};
+use crate::args::AsJson;
 use crate::cli::listing;
 use crate::complaint::complain;
-use crate::terminal;
 
 /// Out of Band Data (XEP-0066), by which clients attach files.
 const OOB: &str = "jabber:x:oob";

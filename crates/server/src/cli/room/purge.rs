@@ -5,17 +5,17 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use conclave_daemon::admin::call::{CliError, connect};
+use conclave_daemon::admin::operations::purge::{FoundMessage, Purge, PurgeFailure, SenderMessages, StepEnd};
+use conclave_daemon::admin::{Reason, Refusal, SocketRequest};
+use conclave_daemon::args::{WhichNode, positive_seconds};
+use conclave_daemon::terminal;
 use conclave_node::ticks::wall_clock;
 use conclave_xmpp::Timestamp;
 use serde_json::json;
 
 use super::messages::for_people;
-use crate::admin::call::{CliError, connect};
-use crate::admin::operations::purge::{FoundMessage, Purge, PurgeFailure, SenderMessages, StepEnd};
-use crate::admin::{Reason, Refusal, SocketRequest};
-use crate::args::{WhichNode, positive_seconds};
 use crate::complaint::complain;
-use crate::terminal;
 
 /// How long a step is retried. This outlasts a failover.
 const RETRIES_MAX: Duration = Duration::from_secs(20);

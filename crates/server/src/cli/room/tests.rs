@@ -3,16 +3,17 @@ use std::path::Path;
 use conclave_cluster::delivery::answer::FoundRoom;
 use conclave_cluster::delivery::request::Search;
 use conclave_cluster::delivery::room_list::WhichRooms;
+use conclave_daemon::admin::addresses::Domains;
+use conclave_daemon::admin::room_actions::NotDone;
+use conclave_daemon::admin::rooms::{RoomRow, RoomShown, Rooms};
+use conclave_daemon::admin::{AdminError, AdminRequest, Line, Target};
 use conclave_muc::change::Destruction;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_xmpp::{BareJid, Element};
 use expect_test::expect;
 
-use crate::admin::addresses::Domains;
-use crate::admin::room_actions::NotDone;
-use crate::admin::rooms::{RoomRow, RoomShown, Rooms};
-use crate::admin::{AdminError, AdminRequest, Line, Target, scripted_node};
 use crate::cli::program;
+use crate::scripted_node;
 
 /// A node with this many rooms. Only the first two have something special.
 struct House(usize);

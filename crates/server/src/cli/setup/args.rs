@@ -4,12 +4,12 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args, value_parser};
+use conclave_daemon::coturn;
 use reqwest::Url;
 
 use super::retention::Retention;
 use super::{converse, network};
 use crate::cli::prepare::domain;
-use crate::coturn;
 
 /// The package's units read their settings from this directory.
 pub(super) const DIR_DEFAULT: &str = "/etc/conclave";

@@ -6,6 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, absolute};
 
 use conclave_config::DIRECTORY_DEFAULT;
+use conclave_daemon::coturn::Relay;
 use toml::{Table, Value};
 
 use super::files::NewFile;
@@ -14,7 +15,6 @@ use super::share::Share;
 use super::visit::{Trust, Visit};
 use super::{Outcome, SetupArgs, amend, converse, files, network, port, say, settings, web_host};
 use crate::cli::cluster;
-use crate::coturn::Relay;
 
 const HEADER: &str = "# Written by `conclave setup`, and yours to edit. `man conclave-serve` explains each setting.";
 

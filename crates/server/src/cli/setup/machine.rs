@@ -12,17 +12,17 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use conclave_config::DIRECTORY_DEFAULT;
+use conclave_daemon::admin::call;
+use conclave_daemon::admin::identity::{self, IdentitySummary};
+use conclave_daemon::args::WhichNode;
+use conclave_daemon::coturn::Relay;
 use toml::Table;
 
 use super::args::DIR_DEFAULT;
 use super::files::{self, NamedFiles, NewFile, cannot};
 use super::{Outcome, SetupArgs, amend, network, port, relay, say, settings};
-use crate::admin::call;
-use crate::admin::identity::{self, IdentitySummary};
-use crate::args::WhichNode;
 use crate::cli::cluster;
 use crate::cli::prepare::new_secret;
-use crate::coturn::Relay;
 
 /// The name of the package's user, and of its unit.
 const SERVICE: &str = "conclave";

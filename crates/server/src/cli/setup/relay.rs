@@ -5,6 +5,8 @@ use std::io::Write;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf, absolute};
 
+use conclave_daemon::coturn::{self, Relay};
+use conclave_daemon::stun::{self, Reached};
 use conclave_xmpp::external_services::IceServer;
 use futures_util::future::join_all;
 use tokio::runtime::Runtime;
@@ -13,8 +15,6 @@ use super::args::DIR_DEFAULT;
 use super::files::{self, NewFile};
 use super::machine::systemctl;
 use super::{Outcome, SetupArgs, network, say, visit};
-use crate::coturn::{self, Relay};
-use crate::stun::{self, Reached};
 
 const SERVICE: &str = "coturn";
 const DEBIANS_CONFIG: &str = "/etc/turnserver.conf";

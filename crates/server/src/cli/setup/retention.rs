@@ -5,11 +5,11 @@ use std::io::{self, BufRead, IsTerminal, Write};
 use std::str::FromStr;
 
 use conclave_config::Limits;
+use conclave_daemon::args::WhichNode;
 use conclave_meta::{AS_ARCHIVE, Limit, ServiceSettings};
 use toml::Table;
 
 use super::{Outcome, SetupArgs, say, settings};
-use crate::args::WhichNode;
 
 /// The upper limit of `archive_days` and `files_days`.
 const DAYS_MAX: u32 = 36_500;

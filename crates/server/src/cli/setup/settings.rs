@@ -5,6 +5,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, absolute};
 
 use conclave_config::{SettingFlags, Settings, SettingsError};
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::operations::settings::{ListSettings, SettingLines};
+use conclave_daemon::args::WhichNode;
 use conclave_meta::ServiceSettings;
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
@@ -12,9 +15,6 @@ use toml::Table;
 
 use super::machine::Machine;
 use super::{Outcome, SetupArgs, files, port, retention};
-use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::settings::{ListSettings, SettingLines};
-use crate::args::WhichNode;
 
 pub(super) const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
 

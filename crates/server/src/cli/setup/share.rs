@@ -5,15 +5,15 @@ use std::io::{self, IsTerminal, Write};
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
+use conclave_daemon::admin::call::obtain;
+use conclave_daemon::admin::cluster::NodeLine;
+use conclave_daemon::admin::operations::cluster::GetClusterStatus;
+use conclave_daemon::args::WhichNode;
 use serde::{Deserialize, Serialize};
 use toml::Table;
 
 use super::files::{self, NamedFiles};
 use super::{Outcome, SetupArgs, amend, relay, settings};
-use crate::admin::call::obtain;
-use crate::admin::cluster::NodeLine;
-use crate::admin::operations::cluster::GetClusterStatus;
-use crate::args::WhichNode;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 

@@ -18,10 +18,11 @@ use reqwest::Url;
 use tokio::runtime::Runtime;
 
 pub(super) use self::browser::Trust;
+use conclave_daemon::coturn::address_behind_nat;
+
 use self::browser::{Browser, PageError};
 use super::machine::Machine;
 use super::{Outcome, SetupArgs, network, say, settings, web_host};
-use crate::coturn::address_behind_nat;
 
 /// How long a node or a relay may take to open its ports, or to load a new certificate.
 const OPENING_MAX: Duration = Duration::from_secs(20);

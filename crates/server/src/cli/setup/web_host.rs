@@ -2,13 +2,13 @@
 
 use std::io::Write;
 
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::operations::settings::SetSetting;
+use conclave_daemon::args::WhichNode;
 use conclave_meta::ServiceSettings;
 
 use super::machine::Machine;
 use super::{Outcome, SetupArgs, say, settings};
-use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::settings::SetSetting;
-use crate::args::WhichNode;
 use crate::cli::cluster::polling::{Pending, Timeout, poll};
 
 pub(super) const KEYS: [&str; 2] = ["web_url", "files_url"];

@@ -1,13 +1,13 @@
 //! `conclave user admin`.
 
 use clap::Args;
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::operations::admins::{Grant, GrantAdmin, RevokeAdmin};
+use conclave_daemon::args::WhichNode;
+use conclave_daemon::terminal;
 
 use super::{Typed, WithPassword, change};
-use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::admins::{Grant, GrantAdmin, RevokeAdmin};
-use crate::args::WhichNode;
 use crate::cli::effect;
-use crate::terminal;
 
 #[derive(Args, Debug)]
 pub struct UserAdmin {

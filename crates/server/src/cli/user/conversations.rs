@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::conversations::{Conversation, UserConversations};
-use crate::args::{WhichNode, WithJson};
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::operations::conversations::{Conversation, UserConversations};
+use conclave_daemon::args::WhichNode;
+
+use crate::args::WithJson;
 use crate::cli::listing;
 
 pub(super) fn list(WithJson { request, form }: &WithJson<UserConversations>, node: &WhichNode) -> Result<String, CliError> {

@@ -1,14 +1,17 @@
 //! `conclave user invitations` and `conclave user uninvite`.
 
 use clap::Args;
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::operations::invitations::{
+    InvitationLine, InvitationWithdrawn, LinkKind, UserInvitations, UserUninvite,
+};
+use conclave_daemon::args::WhichNode;
+use conclave_daemon::terminal;
 use conclave_meta::{ApiToken, InvitationId};
 use conclave_xmpp::Timestamp;
 
-use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::invitations::{InvitationLine, InvitationWithdrawn, LinkKind, UserInvitations, UserUninvite};
-use crate::args::{AsJson, WhichNode};
+use crate::args::AsJson;
 use crate::cli::listing;
-use crate::terminal;
 
 #[derive(Args, Debug)]
 pub struct Uninvite {

@@ -4,13 +4,12 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
 use std::path::Path;
 
+use conclave_daemon::admin::operations::invitation_preview::PreviewRow;
+use conclave_daemon::admin::operations::logins::InvitationMade;
 use conclave_raft::directory::sync_parent;
 use conclave_xmpp::Timestamp;
 use csv::{ByteRecord, QuoteStyle, ReaderBuilder, Terminator, Writer, WriterBuilder};
 use tempfile::NamedTempFile;
-
-use crate::admin::operations::invitation_preview::PreviewRow;
-use crate::admin::operations::logins::InvitationMade;
 
 const HEADER: [&str; 6] = ["account", "full name", "mail", "link", "expires", "id"];
 const ACCOUNT_COLUMN: usize = 0;

@@ -3,17 +3,18 @@
 use std::io::{IsTerminal, stdout};
 
 use clap::Args;
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::operations::accounts::WhichAccount;
+use conclave_daemon::admin::operations::lockouts::UserLockout;
+use conclave_daemon::admin::operations::logins::UserInvite;
+use conclave_daemon::admin::operations::resets::UserReset;
+use conclave_daemon::args::WhichNode;
+use conclave_daemon::terminal;
 use conclave_node::accounts::links::qr_code;
 
 use super::spreadsheet::SheetArgs;
-use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::accounts::WhichAccount;
-use crate::admin::operations::lockouts::UserLockout;
-use crate::admin::operations::logins::UserInvite;
-use crate::admin::operations::resets::UserReset;
-use crate::args::{WhichNode, WithJson};
+use crate::args::WithJson;
 use crate::cli::{effect, listing};
-use crate::terminal;
 
 /// The light margin that scanners need around a QR code, in modules.
 const QUIET_ZONE: usize = 4;

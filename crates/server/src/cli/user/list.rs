@@ -3,17 +3,18 @@
 use std::io::{IsTerminal, Write, stdout};
 
 use clap::Args;
+use conclave_daemon::admin::Page;
+use conclave_daemon::admin::call::{CliError, connect};
+use conclave_daemon::admin::client::AdminClient;
+use conclave_daemon::admin::cluster::utc;
+use conclave_daemon::admin::operations::accounts::UserList;
+use conclave_daemon::admin::operations::logins::source_name;
+use conclave_daemon::admin::operations::suspensions::{AccountLine, UserLines};
+use conclave_daemon::args::WhichNode;
+use conclave_daemon::terminal::escaped;
 
-use crate::admin::Page;
-use crate::admin::call::{CliError, connect};
-use crate::admin::client::AdminClient;
-use crate::admin::cluster::utc;
-use crate::admin::operations::accounts::UserList;
-use crate::admin::operations::logins::source_name;
-use crate::admin::operations::suspensions::{AccountLine, UserLines};
-use crate::args::{ListArgs, WhichNode};
+use crate::args::ListArgs;
 use crate::cli::listing;
-use crate::terminal::escaped;
 
 #[derive(Args, Debug)]
 pub struct UserListArgs {

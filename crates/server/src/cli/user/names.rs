@@ -1,13 +1,14 @@
 //! `conclave user name` and `conclave user names`.
 
 use clap::Args;
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::operations::accounts::WhichAccount;
+use conclave_daemon::admin::operations::names::{NameLine, UserName, UserNames, UserSetName};
+use conclave_daemon::args::WhichNode;
+use conclave_daemon::terminal;
 
-use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::accounts::WhichAccount;
-use crate::admin::operations::names::{NameLine, UserName, UserNames, UserSetName};
-use crate::args::{WhichNode, WithJson};
+use crate::args::WithJson;
 use crate::cli::listing;
-use crate::terminal;
 
 #[derive(Args, Clone, Debug)]
 pub struct NameArgs {

@@ -4,19 +4,20 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use conclave_daemon::admin::call::{CliError, obtain};
+use conclave_daemon::admin::operations::invitation_preview::{InvitationPreview, PreviewInvitations, PreviewRow, RowState};
+use conclave_daemon::admin::operations::logins::UserInvite;
+use conclave_daemon::admin::operations::teams::WhichGroup;
+use conclave_daemon::admin::{SHEET_BYTES_MAX, SocketRequest};
+use conclave_daemon::args::WhichNode;
+use conclave_daemon::sheet::columns::ChosenColumns;
+use conclave_daemon::{sheet, terminal};
 
 use super::link_file::SavedLinks;
-use crate::admin::call::{CliError, obtain};
-use crate::admin::operations::invitation_preview::{InvitationPreview, PreviewInvitations, PreviewRow, RowState};
-use crate::admin::operations::logins::UserInvite;
-use crate::admin::operations::teams::WhichGroup;
-use crate::admin::{SHEET_BYTES_MAX, SocketRequest};
-use crate::args::{AsJson, WhichNode};
+use crate::args::AsJson;
 use crate::cli::listing;
 use crate::cli::moving::report::{Fate, Kind, Remark, Report};
 use crate::cli::moving::{ask, progress};
-use crate::sheet::columns::ChosenColumns;
-use crate::{sheet, terminal};
 
 /// The arguments that describe a single invitation.
 const SINGLE: [&str; 2] = ["name", "full_name"];

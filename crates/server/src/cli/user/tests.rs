@@ -1,10 +1,10 @@
 use std::path::Path;
 
+use conclave_daemon::run::Running;
 use expect_test::expect;
 
 use crate::cli::program;
-use crate::run::Running;
-use crate::run::tests::settings;
+use crate::fixtures::settings;
 
 async fn typed(words: &'static str, dir: &Path) -> String {
     let dir = dir.to_owned();
@@ -19,7 +19,7 @@ async fn accounts_are_managed_beside_a_running_node() {
     std::fs::write(dir.path().join("conclave.toml"), "domain = \"localhost\"\ndir = \".\"\ncertificate = \"c\"\nkey = \"k\"\n")
         .unwrap();
     let mut said = typed("list --dir DIR", dir.path()).await;
-    let running = Running::start(settings(dir.path(), &[])).await.unwrap();
+    let running = Running::start_seen(settings(dir.path(), &[]), Default::default()).await.unwrap();
     for words in [
         "add romeo --password-file DIR/password --dir DIR",
         "add Juliet@localhost --password-file DIR/password --config DIR/conclave.toml",

@@ -4,17 +4,17 @@ use std::io;
 use std::process::{ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
+use conclave_daemon::admin::call::CliError;
+use conclave_daemon::admin::cluster::{ClusterStatus, NodeLine};
+use conclave_daemon::admin::safe_stop::CanStop;
 use tokio::process::{Child, Command};
 use tokio::time::{sleep, timeout};
 
 use super::site::{AGAIN, Site};
-use crate::admin::call::CliError;
-use crate::admin::cluster::{ClusterStatus, NodeLine};
-use crate::admin::node_command::filled_in;
-use crate::admin::safe_stop::CanStop;
 use crate::drill::Interrupts;
 use crate::drill::report::Report;
 use crate::drill::talk::{Findings, Talk};
+use crate::node_command::filled_in;
 
 /// The timeout for `can-stop`, for a command, and for a node's return. It covers a reboot and the start of a large node.
 const WAIT_MAX: Duration = Duration::from_secs(600);

@@ -4,18 +4,18 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use conclave_daemon::admin::SocketRequest;
+use conclave_daemon::admin::call::obtain;
+use conclave_daemon::admin::cluster::ClusterStatus;
+use conclave_daemon::admin::operations::accounts::UserList;
+use conclave_daemon::admin::operations::cluster::GetClusterStatus;
+use conclave_daemon::admin::operations::drill::DrillEnd;
+use conclave_daemon::admin::operations::sessions::{SessionLine, SessionList};
+use conclave_daemon::args::WhichNode;
 use conclave_xmpp::{BareJid, DRILL_PREFIX};
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
-use crate::admin::SocketRequest;
-use crate::admin::call::obtain;
-use crate::admin::cluster::ClusterStatus;
-use crate::admin::operations::accounts::UserList;
-use crate::admin::operations::cluster::GetClusterStatus;
-use crate::admin::operations::drill::DrillEnd;
-use crate::admin::operations::sessions::{SessionLine, SessionList};
-use crate::args::WhichNode;
 use crate::drill::talk::Cast;
 
 /// How often a wait asks the node again.

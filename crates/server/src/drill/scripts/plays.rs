@@ -4,13 +4,13 @@ use std::error::Error;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use conclave_daemon::admin::operations::rooms::RoomList;
+use conclave_daemon::admin::operations::trash::TrashItems;
 use conclave_scansion::{Cluster, FailureReason, FaultKind, Hook, Options, PlayOutcome, Targets, play, play_on};
 use conclave_xmpp::BareJid;
 
 use super::plan::Plan;
 use super::receipts::{Receipts, double, unnamed_error};
-use crate::admin::operations::rooms::RoomList;
-use crate::admin::operations::trash::TrashItems;
 use crate::dev::throwaway::Throwaway;
 use crate::drill::counted;
 use crate::drill::report::{Case, Report};

@@ -1,12 +1,12 @@
+use conclave_daemon::admin::operations::accounts::UserAdd;
+use conclave_daemon::admin::operations::drill::{DrillBegin, DrillEnd};
+use conclave_daemon::admin::operations::rooms::RoomShow;
+use conclave_daemon::admin::operations::trash::TrashItems;
+use conclave_daemon::admin::{AdminContext, Operation};
 use tokio_rustls::rustls::RootCertStore;
 
 use super::*;
-use crate::admin::operations::accounts::UserAdd;
-use crate::admin::operations::drill::{DrillBegin, DrillEnd};
-use crate::admin::operations::rooms::RoomShow;
-use crate::admin::operations::trash::TrashItems;
-use crate::admin::{AdminContext, Operation};
-use crate::run::tests::lone_node;
+use crate::fixtures::lone_node;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_accounts_of_a_drill_talk_and_leave_no_trace() {

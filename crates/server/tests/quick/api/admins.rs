@@ -3,8 +3,8 @@
 use std::io::{BufReader, Write};
 use std::net::TcpStream;
 
-use conclave_server::admin::client::AdminClient;
-use conclave_server::admin::operations::account_moves::ImportAccount;
+use conclave_daemon::admin::client::AdminClient;
+use conclave_daemon::admin::operations::account_moves::ImportAccount;
 use conclave_testkit::mock_directory::{Fault, MockDirectory, person};
 use conclave_xmpp::FullJid;
 use serde_json::json;

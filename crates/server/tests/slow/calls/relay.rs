@@ -3,7 +3,7 @@
 use std::net::{TcpStream, UdpSocket};
 use std::process::{Command, Stdio};
 
-use conclave_server::coturn::{Relay, public_address};
+use conclave_daemon::coturn::{Relay, public_address};
 use conclave_testkit::{Execute, KillOnDrop, STEP_LIMIT, await_set_up, in_own_network};
 use tempfile::TempDir;
 

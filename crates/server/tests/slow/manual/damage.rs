@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use conclave_server::admin::cluster::ClusterStatus;
+use conclave_daemon::admin::cluster::ClusterStatus;
 use conclave_testkit::Machine;
 
 use super::page::Section;

@@ -1,7 +1,7 @@
 //! A disk whose syncs do not return, in an idle cluster.
 
+use conclave_daemon::admin::cluster::ClusterStatus;
 use conclave_preload::Orders;
-use conclave_server::admin::cluster::ClusterStatus;
 use conclave_testkit::net;
 
 use super::page::Section;

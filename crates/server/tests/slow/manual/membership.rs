@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use conclave_server::admin::cluster::ClusterStatus;
+use conclave_daemon::admin::cluster::ClusterStatus;
 
 use super::content::user_shard;
 use super::page::Section;

@@ -1,6 +1,6 @@
 //! Nodes that are down with intact disks, and the commands that show the state of a cluster.
 
-use conclave_server::admin::cluster::{ClusterHealth, ClusterStatus, GroupLine};
+use conclave_daemon::admin::cluster::{ClusterHealth, ClusterStatus, GroupLine};
 
 use super::content::room;
 use super::page::Section;

@@ -2,8 +2,8 @@
 
 use std::fs;
 
+use conclave_daemon::admin::cluster::NodeStands;
 use conclave_meta::FEATURE_LEVEL;
-use conclave_server::admin::cluster::NodeStands;
 
 use super::page::Section;
 use super::site::{META, Site};

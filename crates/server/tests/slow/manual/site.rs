@@ -5,8 +5,8 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::time::Duration;
 
+use conclave_daemon::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
 use conclave_preload::{Clock, Disk, Orders};
-use conclave_server::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
 use conclave_testkit::{Admin, CLUSTER_LIMIT, Cluster, Machine, Program, poll};
 
 use super::content::Content;

@@ -8,11 +8,11 @@ use serde_json::json;
 use tracing::info;
 
 use super::{RoomDestroy, RoomIdle, RoomList, RoomOptions, RoomShow};
+use crate::admin::api::reply::Cursor;
+use crate::admin::api::schema::{After, IdleDays, JidPrefix, ReasonText};
 use crate::admin::pages::Row;
 use crate::admin::rooms::{IdleRoomLine, RoomRow, RoomShown};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Page, Query, Reason, Request, changes};
-use crate::http::api::reply::Cursor;
-use crate::http::api::schema::{After, IdleDays, JidPrefix, ReasonText};
 
 /// Lists all rooms or the idle ones.
 #[derive(Deserialize, JsonSchema)]

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::replies::GroupShown;
 use super::{GroupAdd, GroupAttach, GroupCreate, GroupDelete, GroupDetach, GroupList, GroupRemove, GroupSet, GroupShow};
-use crate::http::api::calls::{Call, Verb};
+use crate::admin::api::calls::{Call, Verb};
 
 pub(crate) fn calls() -> Vec<Call> {
     let example = example();

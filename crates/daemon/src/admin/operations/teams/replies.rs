@@ -8,8 +8,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::admin::Effect;
+use crate::admin::api::schema::Affiliation;
 use crate::admin::pages::row;
-use crate::http::api::schema::Affiliation;
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 pub struct GroupLine {

@@ -3,15 +3,16 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use crate::fixtures::{self, StatusExt};
 use NodeStands::{Down, Drained, Serving};
+use conclave_daemon::admin::operations::cluster::{DrainNode, GetClusterStatus, PlanRemoval};
+use conclave_daemon::admin::operations::removal::{LastCopies, RemovalPlan};
+use conclave_daemon::admin::safe_stop::{CanStop, DrainWhenSafe, Drains, StopVerdict};
+use conclave_daemon::admin::{Accepted, AdminRequest, SocketRequest};
 use conclave_node::shards::inventory::Gaps;
 use conclave_node::telemetry::alarms::Alarm;
 
 use super::*;
-use crate::admin::operations::cluster::{DrainNode, GetClusterStatus, PlanRemoval};
-use crate::admin::operations::removal::{LastCopies, RemovalPlan};
-use crate::admin::safe_stop::{CanStop, DrainWhenSafe, Drains, StopVerdict};
-use crate::admin::{Accepted, AdminRequest, SocketRequest};
 
 const GAP: Option<Gaps> = Some(Gaps { archive_missing: true, archive_lost: false, files_missing: 0, bytes: 80_000_000 });
 
@@ -58,7 +59,7 @@ fn alarmed(line: &mut NodeLine) {
 
 #[test]
 fn a_drain_fails_if_stopping_would_do_harm() {
-    let dir = scripted_cluster(|_, _| ClusterStatus::for_tests(&[Serving, Drained, Down]));
+    let dir = scripted_cluster(|_, _| fixtures::status(&[Serving, Drained, Down]));
     expect![[r#"
         not done: node 2 is drained, but stopping it is not safe: node 3 is down; meta and shard 0 would have no quorum of up-to-date replicas
     "#]]
@@ -67,7 +68,7 @@ fn a_drain_fails_if_stopping_would_do_harm() {
 
 #[test]
 fn a_safe_drain_waits_for_a_node_that_fails_meanwhile() {
-    let dir = scripted_cluster(|_, look| ClusterStatus::for_tests(&[Serving, Drained, if look == 0 { Down } else { Serving }]));
+    let dir = scripted_cluster(|_, look| fixtures::status(&[Serving, Drained, if look == 0 { Down } else { Serving }]));
     expect![[r#"
         waiting: node 2 is drained, but stopping it is not safe: node 3 is down; meta and shard 0 would have no quorum of up-to-date replicas
         node 2 is drained; it can be stopped
@@ -79,7 +80,7 @@ fn a_safe_drain_waits_for_a_node_that_fails_meanwhile() {
 fn a_roll_passes_alarms_and_advises_no_removal() {
     let dir = scripted_cluster(|drained, look| {
         let second = if drained { [Drained, Down, Serving][look.min(2)] } else { Serving };
-        with(ClusterStatus::for_tests(&[Serving, second, Serving]), |line| {
+        with(fixtures::status(&[Serving, second, Serving]), |line| {
             alarmed(line);
             if line.node != 2 || look >= 2 {
                 (line.version, line.incarnation) = ("0.2.0".to_owned(), 2);
@@ -105,7 +106,7 @@ fn a_roll_goes_on_if_a_removal_ends_during_the_restart() {
             (true, 0) => &[Serving, Serving, Serving, Drained],
             (true, _) => &[Serving; 3],
         };
-        with(ClusterStatus::for_tests(stands), |line| match line.node {
+        with(fixtures::status(stands), |line| match line.node {
             4 => line.leaves_gradually = true,
             _ => line.version = "0.2.0".to_owned(),
         })
@@ -116,7 +117,7 @@ fn a_roll_goes_on_if_a_removal_ends_during_the_restart() {
 
 #[test]
 fn a_repeated_roll_restarts_its_drained_node_only_when_that_is_safe() {
-    let dir = scripted_cluster(|_, _| ClusterStatus::for_tests(&[Serving, Drained, Serving]).with_gaps(&[None, None, GAP]));
+    let dir = scripted_cluster(|_, _| fixtures::status(&[Serving, Drained, Serving]).with_gaps(&[None, None, GAP]));
     let said = typed("roll --run true --timeout 0 --dir DIR", dir.path());
     assert!(!said.contains("running:") && said.contains("archives of shard 0 (80 MB left, about 2 s at 40 MB/s)"), "{said}");
 }
@@ -125,7 +126,7 @@ fn a_repeated_roll_restarts_its_drained_node_only_when_that_is_safe() {
 fn a_removal_refuses_to_drop_the_last_copy_of_an_archive() {
     let dir = scripted_cluster(|is_asked, _| {
         assert!(!is_asked);
-        ClusterStatus::for_tests(&[Serving, Serving, Down]).with_gaps(&[GAP; 2])
+        fixtures::status(&[Serving, Serving, Down]).with_gaps(&[GAP; 2])
     });
     let said = typed("remove 3 --dir DIR", dir.path());
     assert!(said.starts_with("not done: node 3 may have the only copy") && said.contains("--accept-loss"), "{said}");
@@ -133,7 +134,7 @@ fn a_removal_refuses_to_drop_the_last_copy_of_an_archive() {
 
 #[test]
 fn only_a_timeout_advises_a_removal() {
-    let dir = scripted_cluster(|_, _| ClusterStatus::for_tests(&[Serving, Down, Serving]));
+    let dir = scripted_cluster(|_, _| fixtures::status(&[Serving, Down, Serving]));
     let said = typed("wait 2 --timeout 1 --dir DIR", dir.path());
     let (progress, error) = said.split_once("not done: timed out after 1 s: node 2 is not serving yet; ").unwrap();
     assert!(!progress.contains("remove") && error.contains("`conclave cluster remove 2`"), "{said}");
@@ -143,7 +144,7 @@ fn only_a_timeout_advises_a_removal() {
 fn a_roll_refuses_a_bad_address_before_it_drains_any_node() {
     let dir = scripted_cluster(|drained, _| {
         assert!(!drained);
-        with(ClusterStatus::for_tests(&[Serving; 3]), |line| line.peer = line.peer.replace("10.0.0.3", "-v"))
+        with(fixtures::status(&[Serving; 3]), |line| line.peer = line.peer.replace("10.0.0.3", "-v"))
     });
     let said = typed("roll --run true#{host} --timeout 0 --dir DIR", dir.path());
     assert!(said.starts_with("not done: the peer address of node 3 is not a valid HOST:PORT: \"-v:7400\""), "{said}");
@@ -152,10 +153,10 @@ fn a_roll_refuses_a_bad_address_before_it_drains_any_node() {
 #[test]
 fn alarms_keep_no_node_from_stopping() {
     for nodes in 1..=3 {
-        assert!(with(ClusterStatus::for_tests(&vec![Serving; nodes]), alarmed).view().is_settled(), "{nodes} nodes");
+        assert!(with(fixtures::status(&vec![Serving; nodes]), alarmed).view().is_settled(), "{nodes} nodes");
     }
-    assert!(!with(ClusterStatus::for_tests(&[Serving, Serving, Down]), alarmed).view().is_settled());
-    let mut status = with(ClusterStatus::for_tests(&[Serving; 3]), alarmed);
+    assert!(!with(fixtures::status(&[Serving, Serving, Down]), alarmed).view().is_settled());
+    let mut status = with(fixtures::status(&[Serving; 3]), alarmed);
     status.look_ahead(NOW, None);
     assert_eq!(status.reasons, ["nodes 1, 2, 3: no file descriptors are left"]);
     assert_eq!((status.health, status.may_stop), (ClusterHealth::Degraded, vec![1, 2, 3]));

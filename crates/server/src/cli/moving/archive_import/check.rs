@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
+use conclave_daemon::admin::operations::room_moves::ImportTerms;
 use conclave_xmpp::archive::file_retractions::{Retraction, is_wiped};
 use conclave_xmpp::{Element, Timestamp};
 
 use super::{ArchivePlan, Part, PresentArchive};
-use crate::admin::operations::room_moves::ImportTerms;
 use crate::cli::moving::report::{Fate, Kind, Remark, Report};
 
 /// About what the archive stores for a message besides its content: ids, addresses, the record's header and its index row.

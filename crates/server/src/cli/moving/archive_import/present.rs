@@ -2,10 +2,9 @@
 
 use std::collections::HashMap;
 
+use conclave_daemon::admin::operations::room_moves::{PartEnd, RoomLimits};
 use conclave_xmpp::Element;
 use conclave_xmpp::archive::file_retractions::{FileRetractions, is_retraction, is_wiped, time_of};
-
-use crate::admin::operations::room_moves::{PartEnd, RoomLimits};
 
 #[derive(Default)]
 pub(in crate::cli::moving) struct PresentArchive {

@@ -3,11 +3,11 @@
 use std::collections::HashSet;
 use std::path::Path;
 
+use conclave_daemon::admin::call::CliError;
 use conclave_muc::moving::RoomHead;
 use conclave_xmpp::{BareJid, Condition, DataForm, Element, Field, FieldKind, FormKind, Timestamp, ns};
 
 use super::old_server::{OldServer, is_address_of};
-use crate::admin::call::CliError;
 use crate::cli::bulk::NodeDisk;
 use crate::cli::moving::Failure;
 use crate::cli::moving::folder::{ROOMS, path_of};

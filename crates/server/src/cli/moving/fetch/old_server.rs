@@ -5,16 +5,16 @@ use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
 use conclave_client::{Connection, ConnectionError};
+use conclave_daemon::admin::call::CliError;
+use conclave_daemon::run::root_certificates;
+use conclave_daemon::terminal::escaped;
 use conclave_xmpp::{BareJid, Condition, Element, StanzaError, ns};
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::Instant;
 
 use super::FetchArgs;
-use crate::admin::call::CliError;
 use crate::cli::moving::Failure;
 use crate::cli::user::{Typed, password};
-use crate::run::root_certificates;
-use crate::terminal::escaped;
 
 pub(super) struct OldServer {
     connection: Connection,

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use conclave_config::{EncodingError, Need, decode_text};
+use conclave_daemon::admin::call::CliError;
 use conclave_xmpp::BareJid;
 
-use crate::admin::call::CliError;
 use crate::cli::moving::report::{Kind, Report};
 
 const PROMPT: &str = "prosody>";

@@ -3,14 +3,14 @@
 use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_accounts::features::import::archive::ImportedMessage;
 use conclave_accounts::features::import::offline::OfflineMessages;
+use conclave_daemon::admin::operations::accounts::UserExport;
+use conclave_daemon::admin::operations::message_moves::{DirectBatch, DirectImport};
+use conclave_daemon::admin::operations::room_moves::PartEnd;
 use conclave_node::locks::Locked;
 use conclave_xmpp::archive::file_retractions::FileRetractions;
 use conclave_xmpp::{BareJid, stanza_text};
 
 use super::{CheckedMessages, Mailbox, Receiver};
-use crate::admin::operations::accounts::UserExport;
-use crate::admin::operations::message_moves::{DirectBatch, DirectImport};
-use crate::admin::operations::room_moves::PartEnd;
 use crate::cli::moving::account_file::{FileMessage, MessageList};
 use crate::cli::moving::archive_import::{ArchiveCheck, ArchivePlan, Checked, PresentArchive};
 use crate::cli::moving::report::{Fate, Kind, Remark, Report};

@@ -1,11 +1,11 @@
 //! Sends an account the messages that the check has found.
 
 use conclave_accounts::features::import::offline::OfflineMessages;
+use conclave_daemon::admin::operations::message_moves::{DirectBatch, DirectImport};
 use indicatif::ProgressBar;
 
 use super::check::NewMessages;
 use super::{CheckedMessages, Mailbox, Receiver};
-use crate::admin::operations::message_moves::{DirectBatch, DirectImport};
 use crate::cli::moving::Failure;
 use crate::cli::moving::account_file::{FileMessage, MessageList};
 use crate::cli::moving::archive_import::{ArchiveSender, Batch, Destination};

@@ -4,15 +4,14 @@ use std::os::unix::net::SocketAddr;
 use std::path::Path;
 
 use conclave_config::{Member, ServiceTerms, Settings};
+use conclave_daemon::admin;
+use conclave_daemon::run::data_directory::{self, nearest};
+use conclave_daemon::run::{StartError, mounts};
 use conclave_meta::ServiceSettings;
 use conclave_node::storage::space;
 use rustix::fs::statvfs;
 
 use super::Findings;
-use crate::admin;
-use crate::run::StartError;
-use crate::run::data_directory::{self, nearest};
-use crate::run::mounts;
 
 const TOPIC: &str = "directory";
 

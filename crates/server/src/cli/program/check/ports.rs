@@ -5,12 +5,12 @@ use std::net::SocketAddr;
 use std::ops::Range;
 
 use conclave_config::{Member, Settings};
+use conclave_daemon::run::{LOW_PORTS_ADVICE, StartError};
 use conclave_node::listeners::{self, listen, listener_for};
 use conclave_node::membership::ClusterError;
 
 use super::Findings;
 use super::running_node::RunningNode;
-use crate::run::{LOW_PORTS_ADVICE, StartError};
 
 /// Root may listen on these ports, but the user of a service may not.
 const LOW_PORTS: Range<u16> = 1..1024;

@@ -5,14 +5,14 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use conclave_config::Settings;
+use conclave_daemon::admin::client::AdminClient;
+use conclave_daemon::admin::cluster::ClusterStatus;
+use conclave_daemon::admin::operations::cluster::GetClusterStatus;
+use conclave_daemon::admin::operations::settings::{ListSettings, SettingLines};
 use conclave_meta::{FEATURE_LEVEL_MIN, ServiceSettings};
 use conclave_node::membership::{raft_dir, too_old};
 
 use super::Findings;
-use crate::admin::client::AdminClient;
-use crate::admin::cluster::ClusterStatus;
-use crate::admin::operations::cluster::GetClusterStatus;
-use crate::admin::operations::settings::{ListSettings, SettingLines};
 
 pub(super) struct RunningNode {
     /// The cluster-wide settings, plus the number of shards under the key `shards`. Empty if the node does not report them, for

@@ -3,10 +3,10 @@
 use std::hash::{BuildHasher, RandomState};
 
 use conclave_config::Settings;
+use conclave_daemon::run::data_directory::nearest;
 use conclave_node::storage::files::{self, DIR, DRAFTS, probe_folder};
 
 use super::{Findings, block_on};
-use crate::run::data_directory::nearest;
 
 pub(super) fn check(settings: &Settings, findings: &mut Findings) -> std::io::Result<()> {
     // Checks in several containers may run at once, with the same process id.
