@@ -221,7 +221,7 @@ fn upward_imports(package: &str, layers: &[&[&str]]) -> Vec<String> {
     let mut found = Vec::new();
     for path in sources(&root) {
         let file = path.strip_prefix(&root).unwrap().to_str().unwrap();
-        let module: Vec<_> = file.trim_end_matches(".rs").trim_end_matches("/mod").split('/').collect();
+        let module: Vec<_> = file.trim_end_matches(".rs").split('/').collect();
         let own = layer(module[0]).unwrap_or_else(|| panic!("the module `{}` of {package} has no layer", module[0]));
         let imports = imports(&std::fs::read_to_string(&path).unwrap(), module.len());
         let upward = imports.iter().filter(|name| layer(name).is_none_or(|layer| layer > own));
