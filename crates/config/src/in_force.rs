@@ -5,7 +5,7 @@ use conclave_meta::ServiceSettings;
 
 use super::Settings;
 use super::key::Key;
-use super::service_terms::with_backend_keys;
+use super::service_settings::with_backend_keys;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct InForce {

@@ -2,7 +2,7 @@
 //! overrides an earlier one.
 //!
 //! Every setting is one row in `table.rs`, and can be given in all three ways. `draft.rs` has the checks that involve several
-//! settings. `service_terms.rs` reads and writes those that the cluster keeps for all nodes. An invalid setting stops the start,
+//! settings. `service_settings.rs` reads and writes those that the cluster keeps for all nodes. An invalid setting stops the start,
 //! and the error lists the invalid ones. `reference.rs` generates `docs/reference/configuration.md` from the table.
 
 #[macro_use]
@@ -29,7 +29,7 @@ mod proxy_protocol;
 #[cfg(test)]
 mod reference;
 mod remote_settings;
-mod service_terms;
+mod service_settings;
 mod syntax;
 mod table;
 #[cfg(test)]
@@ -55,7 +55,7 @@ pub use network::Network;
 pub use permissions::Need;
 pub use proxy_protocol::ProxiedListener;
 pub use remote_settings::{SettingDescription, describe_service_settings};
-pub use service_terms::{
+pub use service_settings::{
     FILES_S3_DELETES, MORE_SERVICE_DOMAINS, check as check_service_setting, check_in_cluster, service_keys, spelt_out,
 };
 pub use syntax::{check_directives, is_host_and_port};

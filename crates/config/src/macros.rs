@@ -53,7 +53,7 @@ macro_rules! settings {
             }
         }
 
-        service_terms!([] $($scope $field: $type,)+);
+        service_settings!([] $($scope $field: $type,)+);
 
         pub(crate) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| vec![
             $(key!(None, [$($key,)? stringify!($field)][0], $field, [$($help)+], $parser, $scope, $topic $($rank)?),)+
@@ -85,12 +85,12 @@ macro_rules! key {
 
 /// Declares `ServiceTerms`, the struct of the cluster-wide settings. The macro recurses over all settings, and collects the ones
 /// marked `Service` in its leading `[...]` argument.
-macro_rules! service_terms {
+macro_rules! service_settings {
     ([$($kept:tt)*] Service $field:ident: $type:ty, $($rest:tt)*) => {
-        service_terms!([$($kept)* $field: $type,] $($rest)*);
+        service_settings!([$($kept)* $field: $type,] $($rest)*);
     };
     ([$($kept:tt)*] $scope:ident $field:ident: $type:ty, $($rest:tt)*) => {
-        service_terms!([$($kept)*] $($rest)*);
+        service_settings!([$($kept)*] $($rest)*);
     };
     ([$($field:ident: $type:ty,)+]) => {
         /// The cluster-wide settings; each field means the same as in [`Settings`]. The XMPP domains are not among them: each

@@ -29,7 +29,7 @@ use conclave_node::accounts::outside_logins::OutsideLogins;
 use conclave_node::listeners::Families;
 use conclave_node::membership::says_removed;
 use conclave_node::node::HAND_OVER_MAX;
-use conclave_node::sessions::shared_feed::SharedFeed;
+use conclave_node::edge::shared_feed::SharedFeed;
 use conclave_node::tasks;
 use conclave_node::telemetry::about::About;
 use conclave_node::telemetry::metrics::Metrics;

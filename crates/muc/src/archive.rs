@@ -18,7 +18,7 @@ use conclave_xmpp::content::classify;
 use conclave_xmpp::{BareJid, Element, Encoded, Iq, Jid, Timestamp, ns};
 
 use crate::affiliation::Affiliation;
-use crate::moving;
+use crate::import_export;
 use crate::render::occupant_id;
 use crate::role::Role;
 pub use crate::stanza_id::place_of;
@@ -194,7 +194,7 @@ fn write_message(query: &Query, kept: &ArchivedMessage, out: &mut String) {
     if let Some(sender) = shown(query, kept) {
         // An import must not reveal the senders from the time when the room was anonymous.
         let anonymous =
-            (query.is_of_service() && query.is_non_anonymous && !sender.shown).then(|| Element::new("anonymous", moving::NS));
+            (query.is_of_service() && query.is_non_anonymous && !sender.shown).then(|| Element::new("anonymous", import_export::NS));
         sender.to_element().with_children(anonymous).write(out, ns::CLIENT);
     }
     out.push_str("</message>");

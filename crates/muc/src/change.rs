@@ -15,7 +15,7 @@ use crate::config::RoomConfig;
 use crate::features::avatar::VCard;
 use crate::features::join_requests::RequestChange;
 use crate::features::versions::NamedVersions;
-use crate::moving::ImportedMessage;
+use crate::import_export::ImportedMessage;
 use crate::occupant::Seat;
 use crate::role::Role;
 use crate::state::Subject;

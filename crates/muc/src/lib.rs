@@ -36,7 +36,7 @@ mod legacy;
 pub mod letter;
 pub mod listing;
 pub mod message_view;
-pub mod moving;
+pub mod import_export;
 pub mod occupant;
 mod occupant_list;
 mod occupants;

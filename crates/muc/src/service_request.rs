@@ -20,7 +20,7 @@ pub use crate::features::admin::REASON;
 pub use crate::features::announcement::ID as SAY_ID;
 pub use crate::features::mediated_invitation::invitation_from;
 pub use crate::features::subject::SUBJECT;
-use crate::moving::BATCH_MESSAGES_MAX;
+use crate::import_export::BATCH_MESSAGES_MAX;
 use crate::{Affiliation, Context, Outcome, Refusal, RequestBody, Room, RoomRequest};
 pub use requests::{ListedRequest, NamedRequest};
 pub use seats::ListedSeat;
@@ -70,7 +70,7 @@ pub enum ServiceRequest {
     },
     /// Date memberships as these `<item/>` elements of a room's file do. Since feature level 22.
     ImportDates(Vec<Element>),
-    /// Return the room's [`crate::moving::RoomHead`] and its [`crate::moving::ImportMark`].
+    /// Return the room's [`crate::import_export::RoomHead`] and its [`crate::import_export::ImportMark`].
     ReadHead,
     /// Return the first page of the archive, or the page after this stanza id.
     ReadArchive(Option<String>),

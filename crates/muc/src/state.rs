@@ -25,7 +25,7 @@ use crate::features::timed::Muted;
 use crate::features::trimming::Trimming;
 use crate::features::versions::Versions;
 use crate::lazy_queue::LazyQueue;
-use crate::moving::ImportMark;
+use crate::import_export::ImportMark;
 use crate::occupant::Occupant;
 use crate::occupants::{IrregularNicks, Occupants};
 use crate::recent::Recent;

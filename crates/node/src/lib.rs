@@ -10,7 +10,8 @@
 //! accounts     the accounts in meta: logins, invitations and groups
 //! storage      archives, backups and disk space
 //! shards       the tasks of replicas, and the streams between them and the edges
-//! sessions     the edges, the clients' sessions and their resumption
+//! sessions     the clients' sessions, their resumption, and the task of each edge
+//! edge         the hub, which carries requests to the homes; it shares a layer with `sessions`
 //! node         all parts together
 //! ```
 //!
@@ -18,6 +19,7 @@
 //! resume at any node (I17), and every queue has a bound (I23).
 
 pub mod accounts;
+pub mod edge;
 pub mod listeners;
 pub mod locks;
 pub mod loopback;

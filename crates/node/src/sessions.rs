@@ -2,16 +2,12 @@
 
 pub(crate) mod bounce;
 pub mod edge_task;
-pub mod envelopes;
 pub mod gateway_state;
 pub mod homes;
-pub mod hub;
-pub mod letters;
 pub mod offline_copies;
 pub mod outbound;
 pub mod pace;
 pub mod registration;
 pub mod resumption;
 pub mod session;
-pub mod shared_feed;
 pub mod transfers;

@@ -2,7 +2,7 @@
 
 pub mod backend;
 pub mod delivery;
-pub mod home_terms;
+pub mod home_settings;
 pub mod inventory;
 pub mod letters;
 pub mod probes;

@@ -18,7 +18,7 @@ pub mod generate;
 pub mod group;
 pub mod health;
 pub(crate) mod listing;
-pub mod moving;
+pub mod import_export;
 pub mod prepare;
 pub mod program;
 mod question;
@@ -66,8 +66,8 @@ fn run_command(command: Command, out: &mut impl Write) -> Result<(), Box<dyn Err
         Command::Reports(asked) => print(&reports::run(&asked)?, out)?,
         Command::Audit(asked) => print(&audit::run(&asked)?, out)?,
         Command::Backup(asked) => backup::run(&asked, out)?,
-        Command::Import(asked) => moving::import::run(&asked, out)?,
-        Command::Export(asked) => moving::export::run(&asked, out)?,
+        Command::Import(asked) => import_export::import::run(&asked, out)?,
+        Command::Export(asked) => import_export::export::run(&asked, out)?,
         Command::Disk(asked) => print(&disk::run(&asked)?, out)?,
         Command::Certificate(asked) => certificate::run(&asked, out)?,
         Command::Reload(node) => obey(&node, &Reload {}, out)?,

@@ -1,7 +1,7 @@
 //! Tells a client the STUN and TURN servers for its calls (XEP-0215).
 
-use conclave_node::sessions::hub::Hub;
-use conclave_node::shards::home_terms::HomeTerms;
+use conclave_node::edge::hub::Hub;
+use conclave_node::shards::home_settings::HomeTerms;
 use conclave_node::ticks::wall_clock;
 use conclave_xmpp::external_services::{self, TurnCredentials};
 use conclave_xmpp::timestamp::DAY_MS;

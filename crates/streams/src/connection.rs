@@ -10,7 +10,7 @@ mod login;
 mod refusals;
 pub mod silence;
 mod stream_management;
-mod terms;
+mod settings;
 mod transfer;
 
 use std::collections::VecDeque;
@@ -49,7 +49,7 @@ use silence::{Measure, Silence};
 use stream_management::Managed;
 use transfer::{read, write_outgoing};
 
-pub use terms::{Entrance, LookUp, Terms};
+pub use settings::{Entrance, LookUp, Terms};
 
 /// Timeout for writing the stream machine's own output, such as stream features and SASL replies.
 const WRITE_MAX: Duration = Duration::from_secs(10);

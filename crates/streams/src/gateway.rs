@@ -28,7 +28,7 @@ use conclave_cluster::gateway::step_down::StepDowns;
 use conclave_cluster::gateway::takeover::Round;
 use conclave_muc::OwnDomains;
 use conclave_node::locks::Locked;
-use conclave_node::sessions::hub::Hub;
+use conclave_node::edge::hub::Hub;
 use conclave_node::sessions::outbound::Outflow;
 use conclave_node::sessions::session::OpenSession;
 use conclave_node::sessions::session::handle::SessionHandle;

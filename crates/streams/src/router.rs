@@ -10,7 +10,7 @@ use conclave_muc::discovery;
 use conclave_muc::discovery::commands::{self, CommandPlan};
 use conclave_node::locks::Locked;
 use conclave_node::seed;
-use conclave_node::sessions::hub::{HomeDecision, Hub};
+use conclave_node::edge::hub::{HomeDecision, Hub};
 use conclave_node::sessions::registration::Registrar;
 use conclave_node::sessions::session::proxy_requests::ask_as;
 use conclave_node::sessions::session::requests::Requests;

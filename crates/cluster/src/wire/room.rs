@@ -5,7 +5,7 @@ use std::sync::Arc;
 use conclave_meta::Undecodable;
 use conclave_muc::change::{InviteToken, Invited, RemoteLine};
 use conclave_muc::effect::GroupchatMessage as Said;
-use conclave_muc::moving::ImportMark;
+use conclave_muc::import_export::ImportMark;
 use conclave_muc::trimming::{PartEnds, Trimming};
 use conclave_muc::versions::{
     AffiliationVersions, Follows, ListVersion, PresenceChange, PresenceVersions, Reaffiliated, Versions,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use conclave_cluster::home::Directory;
-use conclave_muc::moving::{ImportPlan, LaterDecisions};
+use conclave_muc::import_export::{ImportPlan, LaterDecisions};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_muc::{BackendSettings, OwnDomains, RoomPrefixes};
 use conclave_xmpp::access::Sanctions;

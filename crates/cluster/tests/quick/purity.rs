@@ -176,7 +176,7 @@ const NODE_LAYERS: &[&[&str]] = &[
     &["accounts"],
     &["storage"],
     &["shards"],
-    &["sessions"],
+    &["edge", "sessions"],
     &["node", "Node", "lib"],
 ];
 

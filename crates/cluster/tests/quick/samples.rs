@@ -344,7 +344,7 @@ pub fn changes_of_level_13() -> Vec<Change> {
         <delay xmlns='urn:xmpp:delay' stamp='2020-01-01T00:00:00Z'/><message xmlns='jabber:client' from='r@c/Ann' type='groupchat'>\
         <subject>s</subject><x xmlns='http://jabber.org/protocol/muc#user'><item jid='ann@h/1'/></x></message></forwarded></result>";
     let result = conclave_xmpp::stanza_text::element(result.as_bytes()).unwrap();
-    let imported = conclave_muc::moving::ImportedMessage::of_result(&bare("r@c"), &result, true).unwrap();
+    let imported = conclave_muc::import_export::ImportedMessage::of_result(&bare("r@c"), &result, true).unwrap();
     let subject = conclave_muc::Subject { message: imported.message.clone(), text: "s".into() };
     vec![Change::Import(imported), Change::ImportSubject(Some(subject)), Change::ImportSubject(None)]
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use conclave_meta::{MetaRequest, UnixSeconds};
 use conclave_node::Node;
-use conclave_node::sessions::envelopes;
+use conclave_node::edge::envelopes;
 use conclave_node::storage::backup::{self, Collected, Destination, KEEPALIVE_INTERVAL};
 use conclave_node::storage::space::reserve_bytes;
 use conclave_node::tasks;

@@ -8,7 +8,7 @@ mod tests;
 use std::collections::BTreeSet;
 
 use conclave_cluster::feed::{FeedStart, PAGE_BYTES_MAX, ShardCursor, ShardPage};
-use conclave_node::sessions::shared_feed::{FeedReader, POLL_INTERVAL};
+use conclave_node::edge::shared_feed::{FeedReader, POLL_INTERVAL};
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
 

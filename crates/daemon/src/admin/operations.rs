@@ -6,7 +6,7 @@
 //! Lists come in pages. `after` is the key of the last row of the previous page, or `None` for the first page. On the admin
 //! socket the field is named `behind`. That name must stay, because commands talk to nodes of other versions.
 
-pub mod account_moves;
+pub mod import_export;
 pub mod accounts;
 pub mod admins;
 pub mod affiliations;
@@ -27,7 +27,6 @@ pub mod invitations;
 pub mod join_requests;
 pub mod lockouts;
 pub mod logins;
-pub mod message_moves;
 pub mod messages;
 pub mod mutes;
 pub mod names;
@@ -39,7 +38,6 @@ pub mod remote_settings;
 pub mod removal;
 pub mod reports;
 pub mod resets;
-pub mod room_moves;
 pub mod rooms;
 pub mod sessions;
 pub mod settings;
@@ -189,16 +187,16 @@ protocol::requests! {
     "room_destroy": rooms::RoomDestroy => RoomChanged as "room_destroyed";
     "drill_begin": drill::DrillBegin => drill::DrillBegun as "drill_begun";
     "drill_end": drill::DrillEnd => drill::DrillEnded as "drill_ended";
-    "import_terms": room_moves::GetImportTerms => room_moves::ImportTerms as "import_terms";
-    "import_account": account_moves::ImportAccount => account_moves::AccountImport as "account_import";
-    "import_direct_messages": message_moves::ImportDirectMessages => message_moves::DirectImport as "direct_import";
-    "export_account": account_moves::ExportAccount => Exported as "exported", max LARGE_BYTES_MAX;
-    "find_unused_imports": account_moves::FindUnusedImports => account_moves::UnusedImports as "unused_imports";
-    "import_room": room_moves::ImportRoom => room_moves::RoomImport as "room_import";
-    "import_messages": room_moves::ImportMessages => RoomChanged as "room_changed";
+    "import_terms": import_export::GetImportTerms => import_export::ImportTerms as "import_terms";
+    "import_account": import_export::ImportAccount => import_export::AccountImport as "account_import";
+    "import_direct_messages": import_export::ImportDirectMessages => import_export::DirectImport as "direct_import";
+    "export_account": import_export::ExportAccount => Exported as "exported", max LARGE_BYTES_MAX;
+    "find_unused_imports": import_export::FindUnusedImports => import_export::UnusedImports as "unused_imports";
+    "import_room": import_export::ImportRoom => import_export::RoomImport as "room_import";
+    "import_messages": import_export::ImportMessages => RoomChanged as "room_changed";
     "export_many": exports::ExportMany => exports::FirstPages as "first_pages", max LARGE_BYTES_MAX;
     "find_join_requests": exports::FindJoinRequests => Page<exports::RoomWithRequests> as "rooms_with_requests";
-    "export_room": room_moves::ExportRoom => Exported as "exported", max LARGE_BYTES_MAX;
+    "export_room": import_export::ExportRoom => Exported as "exported", max LARGE_BYTES_MAX;
 }
 
 /// The endpoints of the HTTP API.

@@ -10,7 +10,7 @@ use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::unsaved::{BUSY_TEXT, COMMAND_ID, IMPORT_ID};
 use conclave_muc::service_request::post::IN_FLIGHT_TEXT;
 use conclave_muc::service_request::{ServiceRequest, invitation_from};
-use conclave_node::sessions::hub::Hub;
+use conclave_node::edge::hub::Hub;
 use conclave_node::sessions::session::proxy_requests::ask_as;
 use conclave_xmpp::{
     BareJid, Condition, Element, Head, Jid, Message, MessageKind, RawElement, Stanza, StanzaError, ns, stanza_text,

@@ -9,7 +9,7 @@ use std::time::Duration;
 use conclave_muc::BackendSettings;
 use conclave_node::Node;
 use conclave_node::locks::Locked;
-use conclave_node::shards::home_terms::backend_settings_of;
+use conclave_node::shards::home_settings::backend_settings_of;
 use conclave_node::telemetry::alarms::Alarm;
 use conclave_node::telemetry::dependencies::{self, Dependency};
 use tokio::time::Instant;

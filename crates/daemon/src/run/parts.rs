@@ -12,21 +12,22 @@ use conclave_node::listeners::forwarding::Forwarding;
 use conclave_node::membership::moves;
 use conclave_node::membership::{Cluster, ClusterError, ClusterSettings};
 use conclave_node::sessions::homes::Homes;
-use conclave_node::sessions::hub::Hub;
+use conclave_node::edge::hub::Hub;
 use conclave_node::sessions::resumption::JournalWriter;
 use conclave_node::sessions::resumption::standby::Standby;
 use conclave_node::sessions::session::binding;
 use conclave_node::sessions::session::table::SessionTable;
 use conclave_node::sessions::transfers::Transfers;
-use conclave_node::sessions::{edge_task, envelopes, letters, offline_copies};
+use conclave_node::edge::{envelopes, letters};
+use conclave_node::sessions::{edge_task, offline_copies};
 use conclave_node::shards::backend::Asker;
 use conclave_node::shards::delivery::replica_end::DeliveryService;
-use conclave_node::shards::home_terms::HomeTerms;
+use conclave_node::shards::home_settings::HomeTerms;
 use conclave_node::shards::inventory::{Inventories, InventoryServer};
 use conclave_node::shards::letters::Posted;
 use conclave_node::shards::probes::{ProbeServer, Probes};
 use conclave_node::shards::shard_task::{Cleared, Replicas};
-use conclave_node::shards::{home_terms, shard_task};
+use conclave_node::shards::{home_settings, shard_task};
 use conclave_node::storage::archives::{self, Archives, ArchivesServer};
 use conclave_node::storage::erasure::{Erasure, ErasureService};
 use conclave_node::storage::files::{self, Files, FilesService};
@@ -149,7 +150,7 @@ pub(super) async fn start(
     let (envelopes, dispatched) = mpsc::unbounded_channel();
     let number = cluster.me().borrow().node;
     let terms =
-        home_terms::follow(settings, number, accounts.secret("occupant ids"), cluster.meta(), probes.clock_gaps(), components);
+        home_settings::follow(settings, number, accounts.secret("occupant ids"), cluster.meta(), probes.clock_gaps(), components);
     let shard_shared = shard_task::ShardContext {
         bounces: bounces.clone(),
         letters: letters.clone(),

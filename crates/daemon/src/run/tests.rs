@@ -107,7 +107,7 @@ async fn what_a_node_is_told_of_the_service_counts_at_the_beginning_only() {
     assert_eq!(holds(&running, "rooms_max"), "5");
     let (meta, gaps) = (running.node.cluster.meta(), running.node.probes.clock_gaps());
     let (_, components) = tokio::sync::watch::channel(Vec::new());
-    let mut terms = conclave_node::shards::home_terms::follow(&running.node.settings, 1, [0; 32], meta, gaps, components);
+    let mut terms = conclave_node::shards::home_settings::follow(&running.node.settings, 1, [0; 32], meta, gaps, components);
     assert_eq!(terms.borrow().rooms_max, 5);
     let set = |key: &str, value: &str| MetaRequest::Set { key: key.to_owned(), value: value.to_owned() };
     running.node.cluster.ask(set("rooms_max", "9")).await.unwrap();

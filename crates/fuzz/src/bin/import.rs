@@ -10,10 +10,10 @@ use conclave_accounts::features::import::{AccountPlan, archive, budget, login};
 use conclave_daemon::sheet::invitees;
 use conclave_fuzz::DECOY;
 use conclave_muc::Context;
-use conclave_muc::moving::{ImportPlan, LaterDecisions, ImportedMessage};
-use conclave_server::cli::moving::account_file::{self, AccountFile, Entry, MessageList};
-use conclave_server::cli::moving::account_table;
-use conclave_server::cli::moving::room_file::RoomReader;
+use conclave_muc::import_export::{ImportPlan, LaterDecisions, ImportedMessage};
+use conclave_server::cli::import_export::account_file::{self, AccountFile, Entry, MessageList};
+use conclave_server::cli::import_export::account_table;
+use conclave_server::cli::import_export::room_file::RoomReader;
 use conclave_xmpp::{BareJid, Timestamp};
 
 const NOW: Timestamp = Timestamp(1_800_000_000_000);

@@ -13,7 +13,7 @@ use crate::effect::{Audience, Effect, GroupchatMessage, What};
 use crate::features::access::{self, Viewer};
 use crate::features::{announcement, membership_dates, retention, retraction, trimming};
 use crate::message_view::is_tombstone;
-use crate::moving::ImportedMessage;
+use crate::import_export::ImportedMessage;
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq};
 use crate::role::Role;

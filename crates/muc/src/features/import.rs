@@ -7,7 +7,7 @@ use conclave_xmpp::{Condition, Element, Feature, ns};
 use crate::change::{Change, Entry};
 use crate::effect::{Effect, GroupchatMessage};
 use crate::features::subject;
-use crate::moving::{BATCH_MESSAGES_MAX, ImportMark, ImportedMessage, LIVE_MARK, NO_ARCHIVE, OLDER_MARK, RoomHead};
+use crate::import_export::{BATCH_MESSAGES_MAX, ImportMark, ImportedMessage, LIVE_MARK, NO_ARCHIVE, OLDER_MARK, RoomHead};
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq};
 use crate::room::{Outcome, Room};

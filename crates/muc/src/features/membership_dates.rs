@@ -10,7 +10,7 @@ use crate::affiliation::{Affiliate, Affiliation};
 use crate::change::{Change, MembershipDate};
 use crate::config::{ConfigField, show_boolean};
 use crate::effect::Effect;
-use crate::moving;
+use crate::import_export;
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq};
 use crate::room::{Outcome, Room, RoomState};
@@ -118,11 +118,11 @@ pub(crate) fn readable_since(existing: &RoomState, jid: &BareJid, context: &Cont
 
 /// The child of an `<item/>` in a room's file that dates the membership.
 pub(crate) fn mark(since: Timestamp) -> Element {
-    Element::new("member-since", moving::NS).with("stamp", &since.to_string())
+    Element::new("member-since", import_export::NS).with("stamp", &since.to_string())
 }
 
 pub(crate) fn is_mark(child: &Element) -> bool {
-    child.is("member-since", moving::NS)
+    child.is("member-since", import_export::NS)
 }
 
 /// Dates memberships as the `<item/>` elements of a room's file do. One without a mark has no beginning.

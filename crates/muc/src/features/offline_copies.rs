@@ -11,7 +11,7 @@ use crate::config::show_boolean;
 use crate::effect::{GroupchatMessage, View, What};
 use crate::features::absent_members;
 use crate::features::access::{self, AbsenceTerms, Viewer};
-use crate::moving;
+use crate::import_export;
 use crate::refusal::Refusal;
 use crate::request::{RoomIq, Service};
 use crate::room::{Outcome, Room, RoomState};
@@ -88,11 +88,11 @@ pub(super) fn change_wish(existing: &RoomState, jid: &BareJid, wants_copies: boo
 
 /// Marks an `<item/>` of a room's file whose member has the wish.
 pub(crate) fn mark() -> Element {
-    Element::new("offline-copies", moving::NS)
+    Element::new("offline-copies", import_export::NS)
 }
 
 pub(crate) fn is_marked(item: &Element) -> bool {
-    item.child("offline-copies", moving::NS).is_some()
+    item.child("offline-copies", import_export::NS).is_some()
 }
 
 /// Sets a wish as a room's file has it.

@@ -8,7 +8,7 @@ use conclave_xmpp::{BareJid, Condition, PresenceKind, Stanza, Timestamp, keyed_h
 use crate::ClockGaps;
 use crate::change::Destruction;
 use crate::features::join;
-use crate::moving::ImportMark;
+use crate::import_export::ImportMark;
 use crate::percent;
 use crate::refusal::{By, Refusal};
 use crate::request::{Context, RoomRequest};

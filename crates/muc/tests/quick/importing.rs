@@ -1,6 +1,6 @@
 //! The service imports a room of another server.
 
-use conclave_muc::moving::{ImportPlan, LaterDecisions, RoomHead};
+use conclave_muc::import_export::{ImportPlan, LaterDecisions, RoomHead};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_muc::{Context, RoomConfig};
 use conclave_xmpp::stanza_text;

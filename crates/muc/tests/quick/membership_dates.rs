@@ -1,7 +1,7 @@
 //! Unread counts begin with the membership, and so does all reading if the room says so.
 
 use conclave_muc::Context;
-use conclave_muc::moving::{ImportPlan, LaterDecisions};
+use conclave_muc::import_export::{ImportPlan, LaterDecisions};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_xmpp::{Feature, ns, stanza_text};
 

@@ -1,6 +1,6 @@
 //! Imported messages are ordinary messages, in both parts of an archive.
 
-use conclave_muc::moving::says_no_archive;
+use conclave_muc::import_export::says_no_archive;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_muc::trimming::Wait;
 use conclave_muc::{ClockGaps, ClockTime};

@@ -12,7 +12,7 @@ use futures_util::future::join_all;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
-use crate::sessions::hub::Hub;
+use crate::edge::hub::Hub;
 use crate::shards::shard_task::{Dispatch, Replicas};
 use crate::tasks;
 

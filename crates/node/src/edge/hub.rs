@@ -46,7 +46,7 @@ use crate::sessions::session::ack_counter::{Numbered, Turn};
 use crate::sessions::session::binding::Rebindings;
 use crate::sessions::session::handle::SessionHandle;
 use crate::sessions::session::table::SessionTable;
-use crate::shards::home_terms::HomeTerms;
+use crate::shards::home_settings::HomeTerms;
 use crate::telemetry::metrics::Metrics;
 use crate::vital;
 

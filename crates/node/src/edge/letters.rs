@@ -13,7 +13,7 @@ use tokio::task::unconstrained;
 use tracing::{debug, warn};
 
 use crate::sessions::edge_task::EdgeContext;
-use crate::sessions::hub::Hub;
+use crate::edge::hub::Hub;
 use crate::sessions::session::ack_counter::Turn;
 use crate::sessions::session::proxy_requests::ask_once_as;
 use crate::sessions::session::table::SessionTable;

@@ -11,7 +11,7 @@ use conclave_xmpp::backlog::Outgoing;
 use tokio::sync::{Semaphore, mpsc};
 
 use crate::sessions::edge_task::PendingRequest;
-use crate::sessions::hub::Hub;
+use crate::edge::hub::Hub;
 use crate::sessions::session::ack_counter::Turn;
 use crate::telemetry::metrics::Refused;
 

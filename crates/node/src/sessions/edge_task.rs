@@ -24,7 +24,7 @@ use tracing::{debug, warn};
 
 use crate::rare_events::RareEvents;
 use crate::sessions::homes::Homes;
-use crate::sessions::letters;
+use crate::edge::letters;
 use crate::sessions::resumption::JournalWriter;
 use crate::sessions::session::ack_counter::Turn;
 use crate::sessions::session::table::{SessionTable, ShardSessions};

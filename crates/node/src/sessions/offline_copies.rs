@@ -10,7 +10,7 @@ use conclave_muc::OfflineCopies;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{Instant, sleep_until};
 
-use crate::sessions::hub::Hub;
+use crate::edge::hub::Hub;
 use crate::sessions::session::proxy_requests::ask_once_as;
 use crate::{tasks, ticks};
 

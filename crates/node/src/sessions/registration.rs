@@ -20,7 +20,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::accounts::outside_logins::OutsideLogins;
 use crate::accounts::{AccountError, AccountStore};
 use crate::locks::Locked;
-use crate::sessions::hub::Hub;
+use crate::edge::hub::Hub;
 use crate::sessions::session::handle::SessionHandle;
 use crate::tasks;
 

@@ -33,7 +33,7 @@ use tokio::time::{sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::sessions::bounce;
-use crate::sessions::hub::Hub;
+use crate::edge::hub::Hub;
 use crate::sessions::outbound::Outflow;
 use ack_counter::AckCounter;
 use handle::{EndCause, SessionHandle};

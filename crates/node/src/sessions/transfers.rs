@@ -18,7 +18,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::sessions::hub::Hub;
+use crate::edge::hub::Hub;
 use crate::storage::files::{Download, Files, blob_of, object_key};
 use crate::{ticks, vital};
 pub use conclave_files::PIECE_BYTES;

@@ -1,4 +1,4 @@
-//! The queue of letters, which are stanzas from rooms to accounts. Homes and edges fill it; `sessions::letters` delivers them.
+//! The queue of letters, which are stanzas from rooms to accounts. Homes and edges fill it; `edge::letters` delivers them.
 
 use std::any::Any;
 use std::sync::Arc;

@@ -34,7 +34,7 @@ use tracing::{info, warn};
 use crate::membership::Cluster;
 use crate::rare_events::RareEvents;
 use crate::shards::backend::Asker;
-use crate::shards::home_terms::{HomeTerms, backend_settings_of};
+use crate::shards::home_settings::{HomeTerms, backend_settings_of};
 use crate::shards::letters;
 use crate::shards::probes::Probes;
 use crate::storage::archives::Archives;

@@ -97,9 +97,9 @@ pub enum Command {
     /// Create and verify backups, and restore a backup into a new cluster.
     Backup(Backup),
     /// Import the accounts, rooms and archives of another server, or of an export.
-    Import(super::moving::import::ImportArgs),
+    Import(super::import_export::import::ImportArgs),
     /// Write all accounts, rooms and archives to a folder that `import` reads.
-    Export(super::moving::export::ExportArgs),
+    Export(super::import_export::export::ExportArgs),
     /// Show what uses the disk of this node. The node need not run.
     Disk(crate::cli::disk::DiskArgs),
     /// Show or renew the certificate that the cluster gets by ACME.

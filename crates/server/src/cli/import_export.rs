@@ -26,7 +26,7 @@ use std::time::Duration;
 
 use conclave_cluster::unsaved::BUSY_TEXT;
 use conclave_daemon::admin::call::{CliError, connect, obtain};
-use conclave_daemon::admin::operations::room_moves::{GetImportTerms, ImportTerms};
+use conclave_daemon::admin::operations::import_export::{GetImportTerms, ImportTerms};
 use conclave_daemon::admin::{Reason, Refusal, SocketRequest};
 use conclave_daemon::args::WhichNode;
 use conclave_node::locks::Locked;

@@ -32,7 +32,7 @@ use conclave_daemon::args::WhichNode;
 use conclave_daemon::terminal::escaped;
 
 use crate::args::{AsJson, NodeArgs, WithJson};
-use crate::cli::moving::user_import::{self, UserImport};
+use crate::cli::import_export::user_import::{self, UserImport};
 use crate::cli::{effect, first_line, listing, trash};
 use crate::complaint::complain;
 

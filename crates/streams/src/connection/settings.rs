@@ -6,7 +6,7 @@ use std::time::Duration;
 use conclave_accounts::Account;
 use conclave_config::{Network, WebSocket};
 use conclave_node::accounts::outside_logins::OutsideLogins;
-use conclave_node::sessions::hub::Hub;
+use conclave_node::edge::hub::Hub;
 use conclave_node::sessions::pace::Pace;
 use conclave_node::sessions::registration::Registrar;
 use conclave_node::sessions::resumption::parking::Parking;

@@ -9,7 +9,7 @@ use conclave_cluster::gateway::election::{ElectionDriver, ElectionOutput, Fitnes
 use conclave_cluster::gateway::lease::{LeaseTiming, Renewal};
 use conclave_cluster::gateway::step_down::StepDowns;
 use conclave_node::locks::Locked;
-use conclave_node::sessions::hub::Hub;
+use conclave_node::edge::hub::Hub;
 use conclave_node::sessions::session::OpenSession;
 use conclave_node::sessions::session::arrival::{NotResumed, arrive};
 use conclave_node::{Node, ticks};

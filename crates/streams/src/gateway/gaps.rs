@@ -10,7 +10,7 @@ use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::gateway::domain_session;
 use conclave_cluster::gateway::gaps::{Preparation, Report};
 use conclave_node::locks::Locked;
-use conclave_node::sessions::hub::HomeDecision;
+use conclave_node::edge::hub::HomeDecision;
 use conclave_node::{tasks, ticks};
 use conclave_xmpp::{BareJid, Feature};
 use futures_util::future::join_all;

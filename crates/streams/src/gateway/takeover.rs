@@ -9,7 +9,7 @@ use conclave_cluster::gateway::lease::Renewal;
 use conclave_cluster::gateway::leftovers::{self, LeftoverState, Leftovers};
 use conclave_cluster::gateway::takeover::{Inherited, Round};
 use conclave_node::locks::Locked;
-use conclave_node::sessions::hub::Hub;
+use conclave_node::edge::hub::Hub;
 use conclave_node::sessions::session::OpenSession;
 use conclave_node::sessions::session::arrival::{NotResumed, arrive, locate};
 use conclave_node::sessions::session::handle::EndCause;

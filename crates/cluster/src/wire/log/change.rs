@@ -2,7 +2,7 @@
 
 use conclave_muc::archive::ArchivedMessage;
 use conclave_muc::change::{self, Change, Creation, HistoryWish};
-use conclave_muc::moving::ImportedMessage;
+use conclave_muc::import_export::ImportedMessage;
 use conclave_muc::versions::{Follows, ListVersion, NamedVersions};
 use conclave_muc::{ClockTime, Seat};
 use conclave_xmpp::{Attachment, BareJid, Feature, Fragment, MessageKind, Nick, Timestamp};

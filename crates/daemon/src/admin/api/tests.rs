@@ -1,7 +1,7 @@
 use std::collections::BTreeSet;
 
 use conclave_meta::Team;
-use conclave_node::sessions::hub::teams::TeamReport;
+use conclave_node::edge::hub::teams::TeamReport;
 use expect_test::expect_file;
 use serde_json::{Value, json};
 

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tracing::info;
 
-use super::account_moves::with_retries;
+use super::import_export::with_retries;
 use super::deletions::UserDel;
 use super::in_time;
 use super::suspensions::{AccountLine, UserLines};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use conclave_accounts::features::export::ExportCursor;
 use conclave_cluster::delivery::request::Search;
-use conclave_muc::moving::says_no_archive;
+use conclave_muc::import_export::says_no_archive;
 use conclave_xmpp::Feature;
 use futures_util::StreamExt;
 use futures_util::future::{try_join, try_join_all};
@@ -13,10 +13,9 @@ use futures_util::stream::FuturesOrdered;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
 
-use super::account_moves::ExportAccount;
+use super::import_export::{ExportAccount, ExportRoom};
 use super::accounts::UserExport;
 use super::in_time;
-use super::room_moves::ExportRoom;
 use crate::admin::pages::{page, row};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, Exported, Operation, Page, Query};
 

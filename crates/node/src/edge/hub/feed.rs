@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
 
 use super::Hub;
-use crate::shards::home_terms::backend_settings_of;
+use crate::shards::home_settings::backend_settings_of;
 
 /// The pause between two questions to a home that lacks new settings. It needs a round trip to meta's leader, and a commit.
 const SETTINGS_PAUSE: Duration = Duration::from_millis(20);

@@ -12,7 +12,7 @@ use tracing::info;
 use super::{Registrar, refusal};
 use crate::accounts::AccountError;
 use crate::membership::AuditText;
-use crate::sessions::hub::announcements::{AnnounceError, Announced};
+use crate::edge::hub::announcements::{AnnounceError, Announced};
 use crate::sessions::session::handle::SessionHandle;
 
 impl Registrar {

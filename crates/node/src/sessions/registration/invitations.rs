@@ -15,7 +15,7 @@ use crate::accounts::AccountError;
 use crate::accounts::invitations::{InvitationTerms, Redeemed};
 use crate::accounts::links::qr_code;
 use crate::membership::AuditText;
-use crate::sessions::hub::Hub;
+use crate::edge::hub::Hub;
 use crate::sessions::session::handle::SessionHandle;
 use crate::sessions::session::proxy_requests::ask_as;
 use crate::tasks;

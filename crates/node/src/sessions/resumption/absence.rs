@@ -15,7 +15,7 @@ use tokio::time::timeout;
 
 use super::{JournalWriter, Mode};
 use crate::locks::Locked;
-use crate::sessions::hub::Hub;
+use crate::edge::hub::Hub;
 use crate::sessions::session::arrival::locate;
 use crate::sessions::session::handle::{EndCause, SessionHandle};
 use crate::sessions::session::table::SessionTable;

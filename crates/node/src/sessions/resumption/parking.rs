@@ -27,7 +27,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
 use crate::locks::Locked;
-use crate::sessions::hub::Hub;
+use crate::edge::hub::Hub;
 use crate::sessions::pace::{Meter, Pace};
 use crate::sessions::session::OpenSession;
 use crate::sessions::session::ack_counter::AckCounter;

@@ -23,7 +23,7 @@ use super::wire::keeper_server::{self, KeeperServer};
 use super::{JournalWriter, MESSAGE_BYTES_MAX, wire};
 use crate::locks::Locked;
 use crate::sessions::bounce;
-use crate::sessions::hub::Hub;
+use crate::edge::hub::Hub;
 use crate::shards::delivery::caller;
 use crate::tasks;
 use crate::telemetry::alarms::{Alarm, Alarms};

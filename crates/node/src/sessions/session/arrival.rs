@@ -22,7 +22,7 @@ use super::ack_counter::{AckCounter, Turn};
 use super::handle::{BindingState, EndCause, SessionHandle};
 use super::requests::Requests;
 use super::{OpenSession, departure};
-use crate::sessions::hub::Hub;
+use crate::edge::hub::Hub;
 use crate::ticks;
 
 pub struct Arrived {

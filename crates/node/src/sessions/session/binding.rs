@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 use super::ack_counter::Turn;
 use super::handle::{EndCause, SessionHandle};
 use super::{LEAVE_MAX, NotBound, OpenSession};
-use crate::sessions::hub::Hub;
+use crate::edge::hub::Hub;
 use crate::tasks;
 
 /// Counts how often this node has rebound its sessions, so that `bind` can detect a concurrent rebinding.

@@ -18,7 +18,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use super::handle::{EndCause, SessionHandle};
 use super::table::SessionTable;
 use crate::locks::Locked;
-use crate::shards::home_terms::HomeTerms;
+use crate::shards::home_settings::HomeTerms;
 use crate::telemetry::metrics::{Metrics, Refused};
 use crate::ticks;
 use lists::ListLimit;

@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::ack_counter::Turn;
 use super::handle::SessionHandle;
-use crate::sessions::hub::Hub;
+use crate::edge::hub::Hub;
 
 /// After this time, the rooms that have not answered are `unavailable`. It outlasts a failover.
 const LIST_MAX: Duration = Duration::from_secs(4);

@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 use super::ack_counter::{Numbered, Turn};
 use super::handle::SessionHandle;
-use crate::sessions::hub::Hub;
+use crate::edge::hub::Hub;
 
 /// A margin on top of the grace period. It gives meta time to notice a crash.
 ///

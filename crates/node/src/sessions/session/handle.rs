@@ -171,7 +171,7 @@ impl SessionHandle {
     }
 
     /// The rooms in which the session has a seat, as far as the edges know.
-    pub(in crate::sessions) fn rooms(&self) -> MutexGuard<'_, RoomsOfSession> {
+    pub(crate) fn rooms(&self) -> MutexGuard<'_, RoomsOfSession> {
         self.rooms.locked()
     }
 

@@ -8,7 +8,7 @@ use conclave_xmpp::{BareJid, Session};
 use tokio_util::sync::CancellationToken;
 
 use super::OpenSession;
-use crate::sessions::hub::Hub;
+use crate::edge::hub::Hub;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Unanswered {

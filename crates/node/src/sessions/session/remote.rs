@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::handle::{EndCause, SessionHandle};
 use super::{NotBound, OpenSession, binding};
-use crate::sessions::hub::Hub;
+use crate::edge::hub::Hub;
 
 impl OpenSession {
     /// Starts a session of the gateway. That writes no log, so discovery costs none.

@@ -31,7 +31,7 @@ use tokio::time::timeout;
 use super::LEAVE_MAX;
 use super::ack_counter::{Numbered, Turn, Unhandled};
 use super::handle::SessionHandle;
-use crate::sessions::hub::{HomeDecision, Hub};
+use crate::edge::hub::{HomeDecision, Hub};
 use crate::sessions::resumption::Mode;
 use crate::telemetry::metrics::Refused;
 pub use park_notice::ParkingNotices;

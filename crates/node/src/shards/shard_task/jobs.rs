@@ -15,7 +15,7 @@ use tokio::sync::Mutex;
 
 use super::{PendingCount, ShardTask};
 use crate::shards::backend::NoVerdict;
-use crate::shards::home_terms::backend_settings_of;
+use crate::shards::home_settings::backend_settings_of;
 use crate::storage::archives::Requester;
 use crate::tasks;
 use crate::ticks;

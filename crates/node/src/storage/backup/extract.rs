@@ -12,7 +12,7 @@ use conclave_archive::{Archive, ArchiveReader};
 use conclave_cluster::ShardMap;
 use conclave_cluster::shard::{stored_accounts, stored_room, stored_trash, values};
 use conclave_meta::{Meta, Undecodable};
-use conclave_muc::moving::ArchivePage;
+use conclave_muc::import_export::ArchivePage;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_muc::{Context, Outcome, Room};
 use conclave_xmpp::{BareJid, Element, Fragment, Timestamp, stanza_text};

@@ -12,7 +12,7 @@ use conclave_config::Need;
 use conclave_daemon::admin::addresses::Domains;
 use conclave_daemon::admin::call::CliError;
 use conclave_daemon::terminal;
-use conclave_muc::moving::RoomHead;
+use conclave_muc::import_export::RoomHead;
 use conclave_node::storage::backup::{BackedUpAccount, BackedUpRoom, BackupReader, extract};
 use conclave_node::ticks;
 use conclave_xmpp::{BareJid, Element, Timestamp, ns};
@@ -20,9 +20,9 @@ use tempfile::TempDir;
 
 use super::{name_of, open, refused};
 use crate::cli::bulk::{Leftover, NodeDisk};
-use crate::cli::moving::folder::{ACCOUNTS, NewFile, check_unused};
-use crate::cli::moving::report::{Fate, Kind, Remark, Report};
-use crate::cli::moving::{Failure, room_file};
+use crate::cli::import_export::folder::{ACCOUNTS, NewFile, check_unused};
+use crate::cli::import_export::report::{Fate, Kind, Remark, Report};
+use crate::cli::import_export::{Failure, room_file};
 
 /// What a deletion removes outside an account's own data. The import repeats these in its report.
 const LEFT_OUT: [&str; 3] = [

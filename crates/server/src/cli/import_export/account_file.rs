@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use conclave_accounts::features::import::{AccountPlan, budget, login};
 use conclave_daemon::admin::IMPORT_BYTES_MAX;
-use conclave_daemon::admin::operations::account_moves::LoginSource;
+use conclave_daemon::admin::operations::import_export::LoginSource;
 use conclave_xmpp::element::Attribute;
 use conclave_xmpp::parser::{Budget, DocumentError};
 use conclave_xmpp::{Element, ns};

@@ -4,8 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
 use conclave_daemon::admin::call::CliError;
-use conclave_daemon::admin::operations::account_moves::{AccountImport, ImportAccount, LoginSource, Merge};
-use conclave_daemon::admin::operations::room_moves::{ImportTerms, shortened};
+use conclave_daemon::admin::operations::import_export::{AccountImport, ImportAccount, LoginSource, Merge, ImportTerms, shortened};
 use conclave_daemon::args::WhichNode;
 use conclave_node::locks::Locked;
 use conclave_xmpp::{BareJid, JidError, Mechanism};

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
 use conclave_daemon::admin::call::CliError;
-use conclave_daemon::admin::operations::room_moves::shortened;
+use conclave_daemon::admin::operations::import_export::shortened;
 use conclave_xmpp::parser::CUT_SHORT;
 
 use super::account_file::{AccountFile, Entry, Group, User, entries};

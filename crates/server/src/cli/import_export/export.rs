@@ -6,16 +6,15 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_daemon::admin::call::{CliError, obtain};
-use conclave_daemon::admin::operations::account_moves::ExportAccount;
+use conclave_daemon::admin::operations::import_export::{ExportAccount, ExportRoom};
 use conclave_daemon::admin::operations::accounts::{UserExport, UserList};
 use conclave_daemon::admin::operations::exports::{EXPORT_NAMES_MAX, ExportKind, ExportMany, FindJoinRequests, FirstPages};
-use conclave_daemon::admin::operations::room_moves::ExportRoom;
 use conclave_daemon::admin::operations::rooms::RoomList;
 use conclave_daemon::admin::operations::suspensions::UserLines;
 use conclave_daemon::admin::operations::teams::GroupList;
 use conclave_daemon::admin::{Exported, LINE_BYTES_MAX, SocketRequest};
 use conclave_daemon::args::WhichNode;
-use conclave_muc::moving::ArchivePage;
+use conclave_muc::import_export::ArchivePage;
 use conclave_xmpp::{BareJid, RawElement, stanza_text};
 use indicatif::ProgressBar;
 

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use conclave_daemon::admin::call::CliError;
-use conclave_muc::moving::RoomHead;
+use conclave_muc::import_export::RoomHead;
 use conclave_xmpp::BareJid;
 use indicatif::ProgressBar;
 

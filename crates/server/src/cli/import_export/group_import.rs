@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use conclave_daemon::admin::call::{CliError, obtain};
-use conclave_daemon::admin::operations::room_moves::{ImportTerms, shortened};
+use conclave_daemon::admin::operations::import_export::{ImportTerms, shortened};
 use conclave_daemon::admin::operations::teams::replies::{GroupLine, GroupShown};
 use conclave_daemon::admin::operations::teams::{GroupAdd, GroupCreate, GroupList, GroupRemove, GroupShow, WhichGroup};
 use conclave_daemon::args::WhichNode;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use conclave_daemon::admin::call::CliError;
-use conclave_daemon::admin::operations::account_moves::LoginSource;
+use conclave_daemon::admin::operations::import_export::LoginSource;
 use conclave_daemon::args::WhichNode;
 
 use super::account_import::Choices;

@@ -9,8 +9,7 @@ use std::ops::ControlFlow;
 use std::sync::Mutex;
 
 use conclave_daemon::admin::call::CliError;
-use conclave_daemon::admin::operations::message_moves::{DirectBatch, DirectImport, ImportDirectMessages};
-use conclave_daemon::admin::operations::room_moves::ImportTerms;
+use conclave_daemon::admin::operations::import_export::{DirectBatch, DirectImport, ImportDirectMessages, ImportTerms};
 use conclave_daemon::args::WhichNode;
 use conclave_node::locks::Locked;
 use conclave_node::ticks;

@@ -5,9 +5,8 @@ use std::collections::BTreeSet;
 use std::sync::Mutex;
 
 use conclave_daemon::admin::call::{CliError, obtain};
-use conclave_daemon::admin::operations::account_moves::FindUnusedImports;
+use conclave_daemon::admin::operations::import_export::{FindUnusedImports, ImportTerms};
 use conclave_daemon::admin::operations::accounts::UserList;
-use conclave_daemon::admin::operations::room_moves::ImportTerms;
 use conclave_daemon::admin::operations::suspensions::{UserLines, UserSuspend};
 use conclave_daemon::args::WhichNode;
 use conclave_node::locks::Locked;

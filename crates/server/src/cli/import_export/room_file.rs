@@ -4,7 +4,7 @@ use std::path::Path;
 
 use conclave_daemon::admin::Exported;
 use conclave_daemon::admin::call::CliError;
-use conclave_muc::moving::{ArchivePage, NS, RoomHead};
+use conclave_muc::import_export::{ArchivePage, NS, RoomHead};
 use conclave_xmpp::parser::DocumentError;
 use conclave_xmpp::{BareJid, Element, Fragment, Timestamp, ns, stanza_text};
 

@@ -6,9 +6,9 @@ use std::sync::Mutex;
 
 use conclave_daemon::admin::IMPORT_BYTES_MAX;
 use conclave_daemon::admin::call::CliError;
-use conclave_daemon::admin::operations::room_moves::{ImportMessages, ImportRoom, ImportStep, ImportTerms, PartEnd, RoomImport};
+use conclave_daemon::admin::operations::import_export::{ImportMessages, ImportRoom, ImportStep, ImportTerms, PartEnd, RoomImport};
 use conclave_daemon::args::WhichNode;
-use conclave_muc::moving::{ImportedMessage, RoomHead};
+use conclave_muc::import_export::{ImportedMessage, RoomHead};
 use conclave_node::locks::Locked;
 use conclave_xmpp::BareJid;
 use conclave_xmpp::archive::file_retractions::is_wiped;

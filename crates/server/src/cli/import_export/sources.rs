@@ -2,7 +2,7 @@
 //! `romeo` can be two people.
 
 use conclave_daemon::admin::call::CliError;
-use conclave_daemon::admin::operations::account_moves::LoginSource;
+use conclave_daemon::admin::operations::import_export::LoginSource;
 
 /// Fails unless `chosen` suits a node with these `sources`. `is_needed` says whether any account's file names no source.
 pub(super) fn check_choice(chosen: Option<LoginSource>, sources: &[LoginSource], is_needed: bool) -> Result<(), CliError> {

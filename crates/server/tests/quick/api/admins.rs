@@ -4,7 +4,7 @@ use std::io::{BufReader, Write};
 use std::net::TcpStream;
 
 use conclave_daemon::admin::client::AdminClient;
-use conclave_daemon::admin::operations::account_moves::ImportAccount;
+use conclave_daemon::admin::operations::import_export::ImportAccount;
 use conclave_testkit::mock_directory::{Fault, MockDirectory, person};
 use conclave_xmpp::FullJid;
 use serde_json::json;

@@ -1,4 +1,4 @@
-//! The node's part of `conclave import` for direct messages. Every request may be repeated.
+//! Imports direct messages.
 
 use conclave_accounts::features::import::archive::ImportedMessage;
 use conclave_accounts::features::import::messages::{ImportProgress, MessageBatch, MessageImport};
@@ -9,8 +9,8 @@ use conclave_node::{Node, ticks};
 use conclave_xmpp::BareJid;
 use serde::{Deserialize, Serialize};
 
-use super::account_moves::with_retries;
-use super::room_moves::{PartEnd, parse};
+use super::accounts::with_retries;
+use super::rooms::{PartEnd, parse};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation};
 
 #[derive(Serialize, Deserialize)]

@@ -1,4 +1,4 @@
-//! The node's part of `conclave import` and `conclave export` for rooms. Every request may be repeated.
+//! Imports and exports rooms.
 
 use std::fmt::Display;
 
@@ -6,15 +6,15 @@ use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_config::{ErrorList, ServiceTerms};
 use conclave_muc::Context;
 use conclave_muc::archive::Retention;
-use conclave_muc::moving::{ArchivePage, ImportMark, ImportPlan, LIVE_MARK, LaterDecisions, OLDER_MARK, RoomHead};
+use conclave_muc::import_export::{ArchivePage, ImportMark, ImportPlan, LIVE_MARK, LaterDecisions, OLDER_MARK, RoomHead};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::{Node, ticks};
 use conclave_xmpp::{BareJid, Condition, Element, Feature, Timestamp, stanza_text};
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
-use super::account_moves::LoginSource;
-use super::in_time;
+use super::accounts::LoginSource;
+use crate::admin::operations::in_time;
 use crate::admin::room_actions::{NotDone, ask_unparsed, ask_with_retries};
 use crate::admin::rooms::Rooms;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Exported, Operation, Query, Reason, RoomChanged, changes};

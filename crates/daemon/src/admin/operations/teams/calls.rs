@@ -1,7 +1,7 @@
 //! The endpoints below `/groups`.
 
 use conclave_meta::{ApiRight, Team};
-use conclave_node::sessions::hub::teams::TeamReport;
+use conclave_node::edge::hub::teams::TeamReport;
 use conclave_xmpp::BareJid;
 use serde_json::json;
 

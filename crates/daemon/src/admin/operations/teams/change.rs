@@ -8,7 +8,7 @@ use conclave_meta::{Meta, MetaRefusal, Team, TeamEdit, TeamId, TeamRefusal, Team
 use conclave_node::Node;
 use conclave_node::accounts::AccountError;
 use conclave_node::membership::MetaError;
-use conclave_node::sessions::hub::team_logins::HOMES_WAIT_MAX;
+use conclave_node::edge::hub::team_logins::HOMES_WAIT_MAX;
 use serde::{Deserialize, Serialize};
 
 use super::replies::GroupShown;

@@ -2,7 +2,7 @@
 
 use conclave_cluster::delivery::teams::{REMAINING_MAX, RemainingAffiliation};
 use conclave_meta::Team;
-use conclave_node::sessions::hub::teams::TeamReport;
+use conclave_node::edge::hub::teams::TeamReport;
 use conclave_xmpp::BareJid;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_meta::Teams;
-use conclave_muc::moving::list_items;
+use conclave_muc::import_export::list_items;
 use conclave_muc::service_request::{ADOPTIONS_MAX, ServiceRequest};
 use conclave_xmpp::{BareJid, Timestamp, is_dot_segment};
 

@@ -5,14 +5,14 @@ use std::fmt;
 use conclave_cluster::delivery::trash::{self, TrashAnswer, TrashOutcome, TrashRequest};
 use conclave_cluster::shard::trash::EndCause;
 use conclave_meta::{ApiRight, Limit};
-use conclave_muc::moving::{gains, list_items};
+use conclave_muc::import_export::{gains, list_items};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::Node;
 use conclave_node::storage::erasure::ArchiveAt;
 use conclave_xmpp::{BareJid, Feature};
 
 use super::{Kind, Selection, TrashLine, groups, missing, shown_time, silent_home};
-use crate::admin::operations::room_moves::shortened;
+use crate::admin::operations::import_export::shortened;
 use crate::admin::rooms::Rooms as _;
 use crate::admin::{AdminContext, AdminError, AdminResult};
 

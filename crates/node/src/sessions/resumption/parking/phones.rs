@@ -9,7 +9,7 @@ use conclave_cluster::journal::push_watch::PushWatch;
 use conclave_xmpp::urgency::Urgency;
 use tokio::sync::oneshot::error::TryRecvError;
 
-use crate::sessions::hub::{HomeDecision, Hub};
+use crate::edge::hub::{HomeDecision, Hub};
 use crate::sessions::session::handle::SessionHandle;
 use crate::ticks;
 

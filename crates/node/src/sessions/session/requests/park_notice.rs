@@ -13,7 +13,7 @@ use conclave_xmpp::BareJid;
 use tokio::time::sleep;
 
 use super::Requests;
-use crate::sessions::hub::{HomeDecision, Hub};
+use crate::edge::hub::{HomeDecision, Hub};
 use crate::sessions::session::ack_counter::Turn;
 use crate::sessions::session::handle::SessionHandle;
 

@@ -7,7 +7,7 @@ use conclave_cluster::edge::signals::HeldSignals;
 use conclave_xmpp::Stanza;
 
 use super::Requests;
-use crate::sessions::hub::HomeDecision;
+use crate::edge::hub::HomeDecision;
 use crate::sessions::session::ack_counter::Turn;
 use crate::ticks;
 

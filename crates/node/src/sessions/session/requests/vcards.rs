@@ -15,7 +15,7 @@ use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::{BareJid, Encoded, Iq, Stanza, StanzaError};
 
 use super::Requests;
-use crate::sessions::hub::Hub;
+use crate::edge::hub::Hub;
 use crate::sessions::session::handle::SessionHandle;
 use crate::tasks;
 

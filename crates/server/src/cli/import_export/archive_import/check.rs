@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use conclave_daemon::admin::operations::room_moves::ImportTerms;
+use conclave_daemon::admin::operations::import_export::ImportTerms;
 use conclave_xmpp::archive::file_retractions::{Retraction, is_wiped};
 use conclave_xmpp::{Element, Timestamp};
 
 use super::{ArchivePlan, Part, PresentArchive};
-use crate::cli::moving::report::{Fate, Kind, Remark, Report};
+use crate::cli::import_export::report::{Fate, Kind, Remark, Report};
 
 /// About what the archive stores for a message besides its content: ids, addresses, the record's header and its index row.
 const RECORD_BYTES: u64 = 256;
@@ -20,7 +20,7 @@ const OVERLAP: &str = "messages are newer than the archive's first one. They kee
 const RETRACTED_HERE: &str =
     "messages that were retracted or purged here. No import brings them back, but the file has their text";
 
-pub(in crate::cli::moving) struct ArchiveCheck<'a> {
+pub(in crate::cli::import_export) struct ArchiveCheck<'a> {
     /// The room or the account, for the report.
     name: String,
     kind: Kind,
@@ -42,7 +42,7 @@ pub(in crate::cli::moving) struct ArchiveCheck<'a> {
 }
 
 /// What the check needs of a valid message.
-pub(in crate::cli::moving) struct Checked {
+pub(in crate::cli::import_export) struct Checked {
     pub time: Timestamp,
     pub content_bytes: usize,
 }

@@ -2,12 +2,12 @@
 
 use std::collections::HashMap;
 
-use conclave_daemon::admin::operations::room_moves::{PartEnd, RoomLimits};
+use conclave_daemon::admin::operations::import_export::{PartEnd, RoomLimits};
 use conclave_xmpp::Element;
 use conclave_xmpp::archive::file_retractions::{FileRetractions, is_retraction, is_wiped, time_of};
 
 #[derive(Default)]
-pub(in crate::cli::moving) struct PresentArchive {
+pub(in crate::cli::import_export) struct PresentArchive {
     /// `None` once a message has been sent here.
     pub live: Option<PartEnd>,
     pub older: PartEnd,

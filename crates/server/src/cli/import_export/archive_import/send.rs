@@ -2,11 +2,11 @@
 
 use conclave_accounts::features::import::archive;
 use conclave_accounts::features::import::messages::BATCH_RETRACTIONS_MAX;
-use conclave_muc::moving::BATCH_MESSAGES_MAX;
+use conclave_muc::import_export::BATCH_MESSAGES_MAX;
 use conclave_xmpp::{Element, ns};
 
 use super::{ArchivePlan, Part};
-use crate::cli::moving::Failure;
+use crate::cli::import_export::Failure;
 
 /// A batch is sent when it has this size. The nodes parse a batch as a whole, into several times its size.
 const BATCH_BYTES: usize = 48 * 1024;
@@ -14,14 +14,14 @@ const BATCH_BYTES: usize = 48 * 1024;
 const _: () = assert!(BATCH_MESSAGES_MAX <= archive::BATCH_MESSAGES_MAX, "rooms and accounts get the same batches");
 
 /// A room or an account. It counts what it has taken.
-pub(in crate::cli::moving) trait Destination {
+pub(in crate::cli::import_export) trait Destination {
     fn append(&mut self, batch: Batch) -> Result<(), Failure>;
     fn retract(&mut self, ids: Vec<String>) -> Result<(), Failure>;
 }
 
 /// Consecutive messages for one part.
 #[derive(Default)]
-pub(in crate::cli::moving) struct Batch {
+pub(in crate::cli::import_export) struct Batch {
     pub is_older: bool,
     /// The stanza id of the part's last message.
     pub after: String,
@@ -29,7 +29,7 @@ pub(in crate::cli::moving) struct Batch {
     pub count: usize,
 }
 
-pub(in crate::cli::moving) struct ArchiveSender<'a, D> {
+pub(in crate::cli::import_export) struct ArchiveSender<'a, D> {
     plan: &'a ArchivePlan,
     destination: D,
     /// The number of the file's next result.

@@ -4,15 +4,15 @@ use std::collections::HashSet;
 use std::path::Path;
 
 use conclave_daemon::admin::call::CliError;
-use conclave_muc::moving::RoomHead;
+use conclave_muc::import_export::RoomHead;
 use conclave_xmpp::{BareJid, Condition, DataForm, Element, Field, FieldKind, FormKind, Timestamp, ns};
 
 use super::old_server::{OldServer, is_address_of};
 use crate::cli::bulk::NodeDisk;
-use crate::cli::moving::Failure;
-use crate::cli::moving::folder::{ROOMS, path_of};
-use crate::cli::moving::report::{Fate, Kind, Report};
-use crate::cli::moving::room_file::{RoomReader, RoomWriter};
+use crate::cli::import_export::Failure;
+use crate::cli::import_export::folder::{ROOMS, path_of};
+use crate::cli::import_export::report::{Fate, Kind, Report};
+use crate::cli::import_export::room_file::{RoomReader, RoomWriter};
 
 /// How many messages a query asks for. With file storage or Mnesia, the old server reads the whole archive for each page.
 const PAGE_MESSAGES: usize = 1000;

@@ -1,11 +1,11 @@
 //! Reads what a room tells an admin who has not joined it: the form, the affiliations and the vCard.
 
-use conclave_muc::moving::{RoomHead, form_query, list_items, list_query};
+use conclave_muc::import_export::{RoomHead, form_query, list_items, list_query};
 use conclave_xmpp::{BareJid, Condition, Element, ns};
 
 use super::old_server::OldServer;
-use crate::cli::moving::Failure;
-use crate::cli::moving::report::{Remark, Report};
+use crate::cli::import_export::Failure;
+use crate::cli::import_export::report::{Remark, Report};
 
 const LISTS: [(&str, &str); 4] = [("owner", "owners"), ("admin", "admins"), ("member", "members"), ("outcast", "bans")];
 

@@ -13,7 +13,7 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::time::Instant;
 
 use super::FetchArgs;
-use crate::cli::moving::Failure;
+use crate::cli::import_export::Failure;
 use crate::cli::user::{Typed, password};
 
 pub(super) struct OldServer {

@@ -7,7 +7,7 @@ use conclave_config::{EncodingError, Need, decode_text};
 use conclave_daemon::admin::call::CliError;
 use conclave_xmpp::BareJid;
 
-use crate::cli::moving::report::{Kind, Report};
+use crate::cli::import_export::report::{Kind, Report};
 
 const PROMPT: &str = "prosody>";
 const ESCAPE: &str = "\\x{";

@@ -4,17 +4,16 @@ use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_accounts::features::import::archive::ImportedMessage;
 use conclave_accounts::features::import::offline::OfflineMessages;
 use conclave_daemon::admin::operations::accounts::UserExport;
-use conclave_daemon::admin::operations::message_moves::{DirectBatch, DirectImport};
-use conclave_daemon::admin::operations::room_moves::PartEnd;
+use conclave_daemon::admin::operations::import_export::{DirectBatch, DirectImport, PartEnd};
 use conclave_node::locks::Locked;
 use conclave_xmpp::archive::file_retractions::FileRetractions;
 use conclave_xmpp::{BareJid, stanza_text};
 
 use super::{CheckedMessages, Mailbox, Receiver};
-use crate::cli::moving::account_file::{FileMessage, MessageList};
-use crate::cli::moving::archive_import::{ArchiveCheck, ArchivePlan, Checked, PresentArchive};
-use crate::cli::moving::report::{Fate, Kind, Remark, Report};
-use crate::cli::moving::{Failure, ask};
+use crate::cli::import_export::account_file::{FileMessage, MessageList};
+use crate::cli::import_export::archive_import::{ArchiveCheck, ArchivePlan, Checked, PresentArchive};
+use crate::cli::import_export::report::{Fate, Kind, Remark, Report};
+use crate::cli::import_export::{Failure, ask};
 
 /// What an account lacks of its file.
 pub(super) struct NewMessages {

@@ -1,15 +1,15 @@
 //! Sends an account the messages that the check has found.
 
 use conclave_accounts::features::import::offline::OfflineMessages;
-use conclave_daemon::admin::operations::message_moves::{DirectBatch, DirectImport};
+use conclave_daemon::admin::operations::import_export::{DirectBatch, DirectImport};
 use indicatif::ProgressBar;
 
 use super::check::NewMessages;
 use super::{CheckedMessages, Mailbox, Receiver};
-use crate::cli::moving::Failure;
-use crate::cli::moving::account_file::{FileMessage, MessageList};
-use crate::cli::moving::archive_import::{ArchiveSender, Batch, Destination};
-use crate::cli::moving::report::{Fate, Kind};
+use crate::cli::import_export::Failure;
+use crate::cli::import_export::account_file::{FileMessage, MessageList};
+use crate::cli::import_export::archive_import::{ArchiveSender, Batch, Destination};
+use crate::cli::import_export::report::{Fate, Kind};
 
 const DISK_FULL: &str = "the disk of a node is full";
 
