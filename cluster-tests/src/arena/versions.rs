@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use conclave_daemon::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
+use conclave_daemon::admin::cluster::{ClusterStatus, NodeRow, NodeStands};
 
 use super::program::Program;
 use super::{Arena, Node};
@@ -63,6 +63,6 @@ pub fn versions(status: &ClusterStatus) -> BTreeSet<ProgramVersion> {
 
 /// The versions of all nodes, for people: `node 1: 0.1.0, level 2; node 2: 0.1.0, level 3`.
 pub fn told(status: &ClusterStatus) -> String {
-    let line = |line: &NodeLine| format!("node {}: {}, level {}", line.node, line.version, line.feature_level);
+    let line = |line: &NodeRow| format!("node {}: {}, level {}", line.node, line.version, line.feature_level);
     status.nodes.iter().map(line).collect::<Vec<_>>().join("; ")
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use conclave_accounts::Profile;
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::edge::Bounce;
 use conclave_cluster::edge::driver::{EdgeDriver, EdgeDriverOutput, NewHome};
@@ -170,9 +170,9 @@ pub struct EdgeTask {
     /// The time for which the alarm is set.
     alarm: Option<u64>,
     /// Answered requests: the session, the number, and the outcome, if it is known.
-    pub answered: Vec<(u64, u64, Option<Verdict>)>,
+    pub answered: Vec<(u64, u64, Option<HomeReply>)>,
     /// The outcomes of the node's own requests, by number.
-    pub own_answers: BTreeMap<u64, Option<Verdict>>,
+    pub own_answers: BTreeMap<u64, Option<HomeReply>>,
     last_own_number: u64,
     /// Stanzas for sessions that had ended.
     pub bounced: Vec<Bounce>,

@@ -5,7 +5,7 @@ mod checker;
 mod marks;
 mod users;
 
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::home::Notice;
 use conclave_meta::{Deletion, MetaRequest};
@@ -148,7 +148,7 @@ impl TeamsPlay {
     fn poll_progress(&mut self, node: u32) {
         let answers = self.world.with_edge(node, |edge, _| std::mem::take(&mut edge.own_answers));
         for verdict in answers.into_values().flatten() {
-            let Verdict::Teams(progress) = verdict else { continue };
+            let HomeReply::Teams(progress) = verdict else { continue };
             self.checker.check_finished(progress.finished, &self.admin.history);
             self.finished = progress.finished;
         }

@@ -21,7 +21,7 @@ use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Condition, Session, StanzaError, StanzaName};
 
 use crate::delivery::EncodedFrame;
-use crate::delivery::answer::{Answer, Verdict};
+use crate::delivery::answer::{Answer, HomeReply};
 use crate::delivery::request::{Request, RequestKind};
 use crate::planted;
 use astray::Astray;
@@ -56,7 +56,7 @@ pub enum EdgeOutput {
         /// The number that the session gave the request.
         number: u64,
         /// The request's outcome; `None` if the outcome is unknown.
-        verdict: Option<Verdict>,
+        verdict: Option<HomeReply>,
     },
 }
 
@@ -202,7 +202,7 @@ impl<H: Clone> Edge<H> {
     pub fn let_go(&mut self, session: u64, out: &mut Vec<EdgeOutput>) {
         self.relayed.retain(|(asker, _), _| *asker != session);
         for request in self.take_waiting(session, u64::MAX, |_| true) {
-            out.push(EdgeOutput::Answered { session, number: request.number, verdict: Some(Verdict::Moved) });
+            out.push(EdgeOutput::Answered { session, number: request.number, verdict: Some(HomeReply::Moved) });
         }
     }
 
@@ -385,7 +385,7 @@ impl<H: Clone> Edge<H> {
         let key = (session, number);
         let waiting = self.places.remove(&key).and_then(|place| self.waiting.remove(&place));
         let request = match (waiting, &verdict) {
-            (Some(waiting), Verdict::Relayed) => {
+            (Some(waiting), HomeReply::Relayed) => {
                 if let Some((handle, iq)) = sessions.find(&waiting.request.session).zip(waiting.request.kind.stanza()) {
                     sessions.asked(&handle, number, iq);
                 }
@@ -393,7 +393,7 @@ impl<H: Clone> Edge<H> {
                 None
             }
             // A duplicate answer: the request was retried before its first answer arrived.
-            (None, Verdict::Relayed) => return,
+            (None, HomeReply::Relayed) => return,
             (Some(waiting), _) => Some(waiting.request),
             (None, _) => match self.relayed.remove(&key) {
                 Some(request) => {
@@ -406,17 +406,17 @@ impl<H: Clone> Edge<H> {
         };
 
         match (&mut verdict, request) {
-            (Verdict::CaughtUp { upto, stanzas }, Some(request)) => {
+            (HomeReply::CaughtUp { upto, stanzas }, Some(request)) => {
                 if let Some(handle) = sessions.find(&request.session) {
                     sessions.caught_up(&handle, blocking::unblocked(std::mem::take(stanzas), &handle, sessions));
                 }
                 self.nothing_until(*upto, out);
             }
-            (Verdict::Reply(reply), Some(request)) => replies::relay(&request, reply, sessions),
+            (HomeReply::Reply(reply), Some(request)) => replies::relay(&request, reply, sessions),
             (_, Some(request)) if matches!(request.kind, RequestKind::LeaveRooms(_)) => {
                 self.forget_before(&request, sessions, out)
             }
-            (Verdict::Unreadable, Some(request)) => {
+            (HomeReply::Unreadable, Some(request)) => {
                 let error =
                     StanzaError::new(Condition::InternalServerError).text("the room's server could not decode the request");
                 return give_up(&request, &error, sessions, out);

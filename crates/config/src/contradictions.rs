@@ -2,14 +2,14 @@
 
 use conclave_meta::{FEATURE_LEVEL, ServiceSettings};
 
-use super::{Limits, RoomCreation, ServiceTerms, Settings, check_in_cluster};
+use super::{Limits, RoomCreation, ParsedServiceSettings, Settings, check_in_cluster};
 
 impl Settings {
     /// Returns one sentence for each contradiction between settings. `cluster` has the cluster-wide values, which override the
     /// node's own.
     pub fn contradictions(&self, cluster: &ServiceSettings) -> Vec<String> {
         let mut service = self.of_the_service();
-        let (terms, _) = ServiceTerms::read(cluster, &service);
+        let (terms, _) = ParsedServiceSettings::read(cluster, &service);
         service.extend(cluster.clone());
         let mut found = of_limits(&self.limits, &terms.limits);
         let defaults = terms.room_defaults.words().join(" ");

@@ -2,7 +2,7 @@
 
 use crate::parser::Parsed;
 use crate::syntax::after_scheme;
-use crate::{ServiceTerms, Settings};
+use crate::{ParsedServiceSettings, Settings};
 
 /// The empty string turns uploads off.
 pub(super) fn files_url(text: &str) -> Parsed<String> {
@@ -24,7 +24,7 @@ impl Settings {
         ["files_s3", "files_s3_bucket", "files_s3_keys_file"].into_iter().filter(move |key| has_any && !self.given.contains(key))
     }
 
-    pub(super) fn file_contradictions(&self, terms: &ServiceTerms) -> impl Iterator<Item = String> {
+    pub(super) fn file_contradictions(&self, terms: &ParsedServiceSettings) -> impl Iterator<Item = String> {
         let (is_on, limits) = (!terms.files_url.is_empty(), &terms.limits);
         let checks = [
             (self.websocket.addresses.is_empty(), "`files_url` is set, but `websocket` is empty: this node serves no files"),

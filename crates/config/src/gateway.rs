@@ -3,7 +3,7 @@
 use conclave_xmpp::BareJid;
 use conclave_xmpp::access::DomainLists;
 
-use crate::{AccountsAt, ServiceTerms, Settings};
+use crate::{AccountsAt, ParsedServiceSettings, Settings};
 
 impl Settings {
     /// Whether this node can be the gateway. `accounts` is the cluster's value, which overrides the node's own.
@@ -30,7 +30,7 @@ impl Settings {
         keys.into_iter().filter_map(|(key, is_missing)| is_missing.then_some(key))
     }
 
-    pub(super) fn gateway_contradictions(&self, terms: &ServiceTerms) -> Vec<String> {
+    pub(super) fn gateway_contradictions(&self, terms: &ParsedServiceSettings) -> Vec<String> {
         let is_hosted = terms.accounts == AccountsAt::Host;
         let reason = |key: &str| match key {
             "host" | "host_secret_file" | "host_stanza_bytes_max" if !is_hosted => Some("while `accounts` is \"here\""),
@@ -58,7 +58,7 @@ impl Settings {
     }
 }
 
-impl ServiceTerms {
+impl ParsedServiceSettings {
     /// The `more_service_domains` that apply. A settings file can have given a new cluster others.
     pub fn more_room_domains(&self, node: &Settings) -> Vec<BareJid> {
         let is_new = |domain: &&BareJid| !domain.is_same(&node.domain) && !domain.is_same(&node.service_domain);

@@ -2,8 +2,8 @@
 //! overrides an earlier one.
 //!
 //! Every setting is one row in `table.rs`, and can be given in all three ways. `draft.rs` has the checks that involve several
-//! settings. `service_settings.rs` reads and writes those that the cluster keeps for all nodes. An invalid setting stops the start,
-//! and the error lists the invalid ones. `reference.rs` generates `docs/reference/configuration.md` from the table.
+//! settings. `service_settings.rs` reads and writes those that the cluster keeps for all nodes. An invalid setting stops the
+//! start, and the error lists the invalid ones. `reference.rs` generates `docs/reference/configuration.md` from the table.
 
 #[macro_use]
 mod macros;
@@ -59,7 +59,7 @@ pub use service_settings::{
     FILES_S3_DELETES, MORE_SERVICE_DOMAINS, check as check_service_setting, check_in_cluster, service_keys, spelt_out,
 };
 pub use syntax::{check_directives, is_host_and_port};
-pub use table::{Limits, ServiceTerms, Settings};
+pub use table::{Limits, ParsedServiceSettings, Settings};
 
 /// The default data directory of a node.
 pub const DIRECTORY_DEFAULT: &str = "/var/lib/conclave";

@@ -1,4 +1,4 @@
-//! The macros that turn the rows of `table.rs` into `Settings`, `Limits`, `ServiceTerms` and `KEYS`.
+//! The macros that turn the rows of `table.rs` into `Settings`, `Limits`, `ParsedServiceSettings` and `KEYS`.
 
 macro_rules! settings {
     (
@@ -83,8 +83,8 @@ macro_rules! key {
     };
 }
 
-/// Declares `ServiceTerms`, the struct of the cluster-wide settings. The macro recurses over all settings, and collects the ones
-/// marked `Service` in its leading `[...]` argument.
+/// Declares `ParsedServiceSettings`, the struct of the cluster-wide settings. The macro recurses over all settings, and
+/// collects the ones marked `Service` in its leading `[...]` argument.
 macro_rules! service_settings {
     ([$($kept:tt)*] Service $field:ident: $type:ty, $($rest:tt)*) => {
         service_settings!([$($kept)* $field: $type,] $($rest)*);
@@ -96,15 +96,15 @@ macro_rules! service_settings {
         /// The cluster-wide settings; each field means the same as in [`Settings`]. The XMPP domains are not among them: each
         /// node reads those from its own settings.
         #[derive(Clone, PartialEq, Eq, Debug)]
-        pub struct ServiceTerms {
+        pub struct ParsedServiceSettings {
             $(pub $field: $type,)+
             /// Only the cluster-wide limits (scope `Service`) are meaningful here.
             pub limits: Limits,
         }
 
-        impl ServiceTerms {
-            pub(crate) fn of(settings: Settings) -> ServiceTerms {
-                ServiceTerms { $($field: settings.$field,)+ limits: settings.limits }
+        impl ParsedServiceSettings {
+            pub(crate) fn of(settings: Settings) -> ParsedServiceSettings {
+                ParsedServiceSettings { $($field: settings.$field,)+ limits: settings.limits }
             }
         }
     };

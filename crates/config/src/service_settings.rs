@@ -10,7 +10,7 @@ use conclave_xmpp::jid::is_same_domain;
 use super::key::{Key, Scope};
 use super::parser::Kind;
 use super::value::Value;
-use super::{Limits, ServiceTerms, Settings};
+use super::{Limits, ParsedServiceSettings, Settings};
 
 /// The keys of the cluster-wide settings, in the order in which `--help` lists them.
 pub fn service_keys() -> impl Iterator<Item = &'static str> {
@@ -56,10 +56,10 @@ pub(crate) fn with_backend_keys(service: &ServiceSettings) -> ServiceSettings {
     complete
 }
 
-impl ServiceTerms {
+impl ParsedServiceSettings {
     /// Parses the cluster's settings from `service`. The node's settings in `own` fill in for missing or unparsable values.
     /// Returns the terms, and an error message for each unparsable value.
-    pub fn read(service: &ServiceSettings, own: &ServiceSettings) -> (ServiceTerms, Vec<String>) {
+    pub fn read(service: &ServiceSettings, own: &ServiceSettings) -> (ParsedServiceSettings, Vec<String>) {
         let mut settings = Settings::defaults();
         let mut complaints = Vec::new();
         for (name, text) in own.iter().chain(service) {
@@ -67,7 +67,7 @@ impl ServiceTerms {
             let Some(key) = Key::named(name).filter(|key| key.is_of_the_service()) else { continue };
             complaints.extend(key.set(&value(key, text), &mut settings).err());
         }
-        (ServiceTerms::of(settings), complaints)
+        (ParsedServiceSettings::of(settings), complaints)
     }
 }
 
@@ -156,7 +156,7 @@ fn check_more_service_domains(text: &str, service: &ServiceSettings) -> Result<(
 }
 
 fn check_room_defaults(text: &str, service: &ServiceSettings, feature_level: u32) -> Result<(), String> {
-    let Limits { occupants_per_room_max, history_max, archive_days, .. } = ServiceTerms::read(service, service).0.limits;
+    let Limits { occupants_per_room_max, history_max, archive_days, .. } = ParsedServiceSettings::read(service, service).0.limits;
     let limited =
         Service { occupants_max: occupants_per_room_max, history_max, archive_days, feature_level, ..Service::default() };
     let words: Vec<String> = text.split_whitespace().map(str::to_owned).collect();

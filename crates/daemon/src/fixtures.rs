@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use conclave_config::{SettingFlags, Settings};
-use conclave_daemon::admin::cluster::{Behind, ClusterStatus, GroupLine, MoveLine, NodeLine, NodeStands};
+use conclave_daemon::admin::cluster::{Behind, ClusterStatus, RaftGroupRow, MoveRow, NodeRow, NodeStands};
 use conclave_daemon::run::Running;
 use conclave_meta::{FEATURE_LEVEL_MIN, MoveReason, MoveStage, PlannedMove};
 use conclave_node::shards::inventory::{Gaps, NodeInventory, ReplicaInventory};
@@ -32,8 +32,8 @@ pub(crate) async fn lone_node() -> (tempfile::TempDir, Running) {
     (dir, running)
 }
 
-pub(crate) fn node(node: u32, stands: NodeStands) -> NodeLine {
-    NodeLine {
+pub(crate) fn node(node: u32, stands: NodeStands) -> NodeRow {
+    NodeRow {
         node,
         stands,
         version: "0.1.0".to_owned(),
@@ -52,15 +52,15 @@ pub(crate) fn node(node: u32, stands: NodeStands) -> NodeLine {
 }
 
 /// `behind` pairs each lagging node with the number of entries that it lacks.
-pub(crate) fn group(shard: Option<u16>, leader: Option<u32>, voters: &[u32], behind: &[(u32, u64)]) -> GroupLine {
+pub(crate) fn group(shard: Option<u16>, leader: Option<u32>, voters: &[u32], behind: &[(u32, u64)]) -> RaftGroupRow {
     let behind = behind.iter().map(|&(node, entries)| Behind { node, entries }).collect();
-    GroupLine { shard, leader, voters: voters.to_vec(), committed: Some(9), applied: Some(9), behind, ..Default::default() }
+    RaftGroupRow { shard, leader, voters: voters.to_vec(), committed: Some(9), applied: Some(9), behind, ..Default::default() }
 }
 
 /// `stands` gives the states of nodes 1, 2, 3 and so on. There is one shard. All nodes vote in both meta and the shard, and
 /// node 1 leads both.
 pub(crate) fn status(stands: &[NodeStands]) -> ClusterStatus {
-    let nodes: Vec<NodeLine> = (1..).zip(stands).map(|(id, stands)| node(id, *stands)).collect();
+    let nodes: Vec<NodeRow> = (1..).zip(stands).map(|(id, stands)| node(id, *stands)).collect();
     let voters: Vec<u32> = nodes.iter().map(|line| line.node).collect();
     let groups = [None, Some(0)].map(|shard| group(shard, Some(1), &voters, &[])).to_vec();
     ClusterStatus::new("c".to_owned(), 1, FEATURE_LEVEL_MIN, nodes, groups)
@@ -79,7 +79,7 @@ impl StatusExt for ClusterStatus {
         let (from, to) = (vec![1, 2, 3], vec![1, 2, 4]);
         let planned = PlannedMove { shard: 0, from, to, reason, bytes: 80_000_000, bytes_left: 20_000_000, stage };
 
-        self.moves.push(MoveLine::of(&planned, &self.nodes));
+        self.moves.push(MoveRow::of(&planned, &self.nodes));
         self.moves_pending = 1;
         self
     }

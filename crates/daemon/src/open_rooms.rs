@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::delivery::answer::RoomLine;
+use conclave_cluster::delivery::answer::ShardRoomRow;
 use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_meta::SITE_ONLY_ROOMS;
 use conclave_node::Node;
@@ -67,6 +67,6 @@ async fn count(node: &Node) -> Option<usize> {
     }
 }
 
-fn is_open(room: &RoomLine) -> bool {
+fn is_open(room: &ShardRoomRow) -> bool {
     !room.traits.iter().any(|name| matches!(name.as_str(), "members-only" | "password" | "site-only"))
 }

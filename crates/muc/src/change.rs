@@ -190,7 +190,7 @@ pub struct MembershipDate {
 
 /// A message of another server, as the room remembers it to drop a duplicate. Since feature level 22.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct RemoteLine {
+pub struct RemoteMessage {
     /// A keyed hash of its sender, its id and its content.
     pub digest: Arc<str>,
     /// See [`crate::RoomRequest::stream`].
@@ -321,7 +321,7 @@ pub struct Said {
     /// Whether the room archives nothing at present, so that the stanza id names the last archived line. Since feature level 22.
     pub is_archive_paused: bool,
     /// Set if the message is from another server, which may repeat it.
-    pub remote: Option<RemoteLine>,
+    pub remote: Option<RemoteMessage>,
 }
 
 /// A moderator retracts a message.
@@ -412,7 +412,7 @@ pub struct Private {
     /// The child elements of the message, except those that only a room may send.
     pub content: Fragment,
     /// Set if the message is from another server, which may repeat it.
-    pub remote: Option<RemoteLine>,
+    pub remote: Option<RemoteMessage>,
     /// Whether the sender's other sessions under that nick get a carbon. Since feature level 22.
     pub is_copied: bool,
 }

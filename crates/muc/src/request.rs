@@ -188,7 +188,7 @@ pub struct Service {
     /// The URL of a web client, with `{room}` as the placeholder for a room's JID; empty if there is no web client.
     pub web_chat: String,
     /// The settings for uploaded files.
-    pub uploads: conclave_xmpp::upload::UploadTerms,
+    pub uploads: conclave_xmpp::upload::UploadSettings,
 }
 
 /// The default service has no admins and no limits.

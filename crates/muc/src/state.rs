@@ -18,7 +18,7 @@ use crate::features::hats::Hats;
 use crate::features::inviters::Remembered;
 use crate::features::join_requests::JoinRequests;
 use crate::features::post_ids::PostId;
-use crate::features::remote_duplicates::RecentLine;
+use crate::features::remote_duplicates::RecentMessage;
 use crate::features::removed_members::{self, Removals};
 use crate::features::slow_mode::SlowedSender;
 use crate::features::timed::Muted;
@@ -56,7 +56,7 @@ pub struct RoomState {
     /// The ids of the latest posted messages. A request that repeats one of them is a retry.
     pub post_ids: Recent<PostId>,
     /// The latest messages of other servers. Since feature level 22.
-    pub remote_lines: Recent<RecentLine>,
+    pub remote_lines: Recent<RecentMessage>,
     /// The ids of messages that were posted before feature level 18, oldest first.
     pub announced: QueueSync<CompactString>,
     /// The digests of the ids of the latest retracted messages, oldest first.

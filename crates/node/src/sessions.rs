@@ -1,4 +1,4 @@
-//! The sessions of this node's clients, and the edges that connect them to the homes.
+//! The sessions of this node's clients, and the tasks of the edges that connect them to the homes.
 
 pub(crate) mod bounce;
 pub mod edge_task;

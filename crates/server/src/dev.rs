@@ -37,7 +37,7 @@ use prosody::Prosody;
 use supervisor::{Control, Supervisor};
 
 pub use error::DevError;
-pub use nodes_json::DevNodeLine;
+pub use nodes_json::DevNodeRow;
 
 const DOMAIN: &str = "localhost";
 const SERVICE_DOMAIN: &str = "conference.localhost";
@@ -66,7 +66,7 @@ struct Nodes {
     /// The child processes that have not exited.
     running: Vec<Node>,
     /// The content of `nodes.json`: the process id and addresses of each node, even of a node that has exited.
-    lines: Vec<DevNodeLine>,
+    lines: Vec<DevNodeRow>,
     /// The server of `--behind`.
     host: Option<Prosody>,
     /// The ports that lead to a living node, until they are served.
@@ -155,8 +155,8 @@ impl Nodes {
             None => setup::prepare_accounts(&places, dev).await?,
         }
         setup::complete(&places, &statuses).await?;
-        let lines: Vec<DevNodeLine> =
-            places.iter().zip(&statuses).map(|(place, status)| DevNodeLine::of(place, status, &console)).collect();
+        let lines: Vec<DevNodeRow> =
+            places.iter().zip(&statuses).map(|(place, status)| DevNodeRow::of(place, status, &console)).collect();
         nodes_json::write(&dir, &lines)?;
         Ok(Nodes { dir, launcher, places, running, lines, host, balancers, console, web_chat, _lock: lock })
     }

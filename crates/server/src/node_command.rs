@@ -3,11 +3,11 @@
 use std::net::Ipv6Addr;
 
 use conclave_daemon::admin::call::CliError;
-use conclave_daemon::admin::cluster::NodeLine;
+use conclave_daemon::admin::cluster::NodeRow;
 
 /// Substitutes the node's number and address into a shell command. The address is untrusted: it comes from another machine's
 /// settings.
-pub(crate) fn filled_in(command: &str, node: &NodeLine) -> Result<String, CliError> {
+pub(crate) fn filled_in(command: &str, node: &NodeRow) -> Result<String, CliError> {
     let command = command.replace("{node}", &node.node.to_string());
     match plain_host(&node.peer) {
         Some(host) => Ok(command.replace("{host}", host).replace("{address}", &node.peer)),
@@ -38,7 +38,7 @@ mod tests {
 
     #[test]
     fn a_command_gets_the_node_s_name_and_no_more() {
-        let node = |peer: &str| NodeLine { peer: peer.to_owned(), ..fixtures::node(2, NodeStands::Serving) };
+        let node = |peer: &str| NodeRow { peer: peer.to_owned(), ..fixtures::node(2, NodeStands::Serving) };
         let filled =
             |peer: &str| filled_in("ssh {host} restart {node} # {address}", &node(peer)).map_err(|error| error.to_string());
         assert_eq!(filled("db2.example.org:7400").unwrap(), "ssh db2.example.org restart 2 # db2.example.org:7400");

@@ -1,7 +1,7 @@
 //! Tells a client the STUN and TURN servers for its calls (XEP-0215).
 
 use conclave_node::edge::hub::Hub;
-use conclave_node::shards::home_settings::HomeTerms;
+use conclave_node::shards::home_settings::NodeHomeSettings;
 use conclave_node::ticks::wall_clock;
 use conclave_xmpp::external_services::{self, TurnCredentials};
 use conclave_xmpp::timestamp::DAY_MS;
@@ -12,7 +12,7 @@ use tracing::warn;
 use crate::peers::files;
 
 pub(crate) async fn answer(hub: &Hub, sender: &FullJid, iq: Iq) -> Option<Encoded> {
-    let HomeTerms { service, known_relays, turn_secret_file, .. } = hub.terms.borrow().clone();
+    let NodeHomeSettings { service, known_relays, turn_secret_file, .. } = hub.terms.borrow().clone();
     let query = iq.payload()?;
     let offered = if query.name() == "credentials" { &known_relays } else { &service.turn_urls };
     let servers = offered.clone();

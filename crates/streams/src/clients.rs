@@ -23,7 +23,7 @@ use tokio::sync::watch;
 
 use crate::challenges::Challenges;
 use crate::connection::silence::{BLANK_AFTER, Pings, WEB_BLANK_AFTER};
-use crate::connection::{Entrance, Terms};
+use crate::connection::{Entrance, ListenerSettings};
 use crate::listener;
 use crate::logins::Logins;
 use crate::peers::Transport;
@@ -117,7 +117,7 @@ pub fn take(
     }
     for (listener, entrance) in listeners {
         let loopback = listener.address().ip().is_loopback();
-        let terms = Arc::new(Terms {
+        let terms = Arc::new(ListenerSettings {
             farewells: farewells.clone(),
             logins: logins.clone(),
             registrar: registrar.clone(),
@@ -138,7 +138,7 @@ pub fn terms(
     entrance: Entrance,
     loopback: bool,
     parking: Arc<Parking>,
-) -> Terms {
+) -> ListenerSettings {
     let limits = &node.settings.limits;
     let listener = match entrance {
         Entrance::StartTls => ProxiedListener::C2s,
@@ -158,7 +158,7 @@ pub fn terms(
         (Some(_), false) => TlsPolicy::Required,
     };
     let of_node = node.clone();
-    Terms {
+    ListenerSettings {
         stream: Arc::new(stream_settings(node, policy, trial)),
         tls: tls.cloned(),
         entrance,

@@ -49,7 +49,7 @@ use silence::{Measure, Silence};
 use stream_management::Managed;
 use transfer::{read, write_outgoing};
 
-pub use settings::{Entrance, LookUp, Terms};
+pub use settings::{Entrance, LookUp, ListenerSettings};
 
 /// Timeout for writing the stream machine's own output, such as stream features and SASL replies.
 const WRITE_MAX: Duration = Duration::from_secs(10);
@@ -65,7 +65,7 @@ pub(crate) fn tcp_of(io: &Io) -> &TcpStream {
 }
 
 /// Serves a client. If its proxy names it in the HTTP request, `slot` counts for that address from then on.
-pub async fn serve(tcp: TcpStream, client: impl Into<RemoteEnd>, slot: Option<&mut ConnectionSlot>, terms: Arc<Terms>) {
+pub async fn serve(tcp: TcpStream, client: impl Into<RemoteEnd>, slot: Option<&mut ConnectionSlot>, terms: Arc<ListenerSettings>) {
     let mut client: RemoteEnd = client.into();
     let outcome = served(tcp, &mut client, slot, terms.clone()).await;
 
@@ -77,7 +77,7 @@ pub async fn serve(tcp: TcpStream, client: impl Into<RemoteEnd>, slot: Option<&m
     }
 }
 
-async fn served(tcp: TcpStream, client: &mut RemoteEnd, slot: Option<&mut ConnectionSlot>, terms: Arc<Terms>) -> io::Result<()> {
+async fn served(tcp: TcpStream, client: &mut RemoteEnd, slot: Option<&mut ConnectionSlot>, terms: Arc<ListenerSettings>) -> io::Result<()> {
     let mut deadline = Instant::now() + terms.unauthenticated_max;
     // The connection batches its writes itself, so Nagle's algorithm would gain nothing.
     tcp.set_nodelay(true)?;
@@ -131,7 +131,7 @@ struct Connection {
     io: Io,
     client: RemoteEnd,
     stream: Stream,
-    terms: Arc<Terms>,
+    terms: Arc<ListenerSettings>,
     account: Option<BareJid>,
     /// The generation of the account that the client has logged in to.
     generation: u64,

@@ -15,7 +15,7 @@ use hyper::http::request::Parts;
 use hyper::{Method, header};
 use tokio::time::timeout;
 
-use crate::connection::Terms;
+use crate::connection::ListenerSettings;
 use crate::http::{HEAD_BYTES_MAX, HttpConnection, Reply, Transport};
 use crate::web::WebConnection;
 pub(crate) use request::FileRequest;
@@ -50,7 +50,7 @@ impl FileCall {
     }
 
     /// Answers the request. Returns the connection and its next request, if one follows.
-    pub async fn serve(mut self, terms: &Terms) -> io::Result<Option<(WebConnection, Parts)>> {
+    pub async fn serve(mut self, terms: &ListenerSettings) -> io::Result<Option<(WebConnection, Parts)>> {
         let outcome = match self.request.method {
             _ if self.request.area == Area::WebChat => self.send_asset(terms).await,
             Method::GET | Method::HEAD => self.download(&terms.transfers).await,

@@ -14,7 +14,7 @@ use tokio_util::task::TaskTracker;
 use tracing::{debug, warn};
 
 use crate::client::RemoteEnd;
-use crate::connection::{self, Entrance, Terms};
+use crate::connection::{self, Entrance, ListenerSettings};
 use crate::port::Port;
 use crate::proxy_protocol;
 use crate::slots::{ConnectionSlot, ConnectionSlots, OfAll};
@@ -101,7 +101,7 @@ fn admit(tcp: TcpStream, peer: SocketAddr, door: &Arc<Door<impl Service>>, conne
     }
 }
 
-impl Service for Terms {
+impl Service for ListenerSettings {
     fn stopped(&self) -> &CancellationToken {
         &self.shutdown
     }

@@ -19,11 +19,11 @@ use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Encoded, Stanza, StanzaError};
 
 use crate::calls;
-use crate::connection::Terms;
+use crate::connection::ListenerSettings;
 use crate::peers::RemoteKind;
 
 /// Routes the session's next stanza. Waits while the session has too many unanswered requests.
-pub async fn route(requests: &mut Requests, stanza: Stanza, terms: &Terms) {
+pub async fn route(requests: &mut Requests, stanza: Stanza, terms: &ListenerSettings) {
     requests.hub().metrics.stanzas_in.inc();
     requests.note_client_stanza(&stanza);
     let Some(stanza) = requests.within_budget(stanza) else { return };
@@ -34,7 +34,7 @@ pub async fn route(requests: &mut Requests, stanza: Stanza, terms: &Terms) {
     deliver(requests, stanza, terms.rooms_max, Some(&terms.registrar)).await;
 }
 
-fn refuse_push_service(requests: &Requests, stanza: &Stanza, terms: &Terms) -> Option<StanzaError> {
+fn refuse_push_service(requests: &Requests, stanza: &Stanza, terms: &ListenerSettings) -> Option<StanzaError> {
     let transport = terms.transport.as_ref()?;
     let is_excluded = |domain: &str| transport.push_only_excludes(domain);
     let service = in_context(requests, true, |context| ExcludedPushService::of(stanza, context, is_excluded))?;

@@ -20,7 +20,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
 
 use crate::client::RemoteEnd;
-use crate::connection::{Terms, handshake};
+use crate::connection::{ListenerSettings, handshake};
 use crate::files::Failure;
 use crate::refusal_log::RefusalLog;
 
@@ -72,7 +72,7 @@ impl Farewells {
     }
 
     /// Rejects a connection because a limit is reached.
-    pub(crate) fn without_place(&self, tcp: TcpStream, mut client: RemoteEnd, limit: (TurnedAway, usize), terms: &Arc<Terms>) {
+    pub(crate) fn without_place(&self, tcp: TcpStream, mut client: RemoteEnd, limit: (TurnedAway, usize), terms: &Arc<ListenerSettings>) {
         let error = self.note(client.peer(), limit);
         let Some(descriptor) = Descriptor::take(Purpose::Farewell) else { return };
         let Ok(permit) = self.0.told.clone().try_acquire_owned() else { return };

@@ -13,7 +13,7 @@ pub const LINK_MARK: &str = "/files/";
 
 /// The settings for uploads.
 #[derive(Clone, Debug, Default)]
-pub struct UploadTerms {
+pub struct UploadSettings {
     /// The URL below which files are served. `None` means that nobody gets a slot.
     pub url: Option<String>,
     /// The key for the ids of files, and for the authorization of uploads.
@@ -28,10 +28,10 @@ pub struct UploadTerms {
     pub days: u32,
 }
 
-impl UploadTerms {
+impl UploadSettings {
     /// These terms, with `factor` times the quotas.
-    pub fn scaled(&self, factor: u64) -> UploadTerms {
-        UploadTerms {
+    pub fn scaled(&self, factor: u64) -> UploadSettings {
+        UploadSettings {
             account_bytes_max: self.account_bytes_max.saturating_mul(factor),
             account_files_max: self.account_files_max.saturating_mul(factor),
             ..self.clone()

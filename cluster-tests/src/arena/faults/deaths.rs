@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use conclave_daemon::admin::cluster::{ClusterStatus, GroupLine};
+use conclave_daemon::admin::cluster::{ClusterStatus, RaftGroupRow};
 
 use super::class::Class;
 use super::fault::{BACK_MAX, Fault, Scene};
@@ -136,7 +136,7 @@ impl Deaths {
         repaired
     }
 
-    fn takes_majority(&self, group: &GroupLine) -> bool {
+    fn takes_majority(&self, group: &RaftGroupRow) -> bool {
         group.voters.iter().filter(|voter| self.victims.contains(voter)).count() * 2 >= group.voters.len()
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use conclave_daemon::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
+use conclave_daemon::admin::cluster::{ClusterStatus, NodeRow, NodeStands};
 
 use super::class::Class;
 use super::fault::{BACK_MAX, Fault, Scene};
@@ -214,7 +214,7 @@ impl Fault for Drain {
 
     fn felt(&mut self, scene: Scene<'_>) -> Option<String> {
         let drains =
-            |line: &NodeLine| line.node == self.victim && matches!(line.stands, NodeStands::Draining | NodeStands::Drained);
+            |line: &NodeRow| line.node == self.victim && matches!(line.stands, NodeStands::Draining | NodeStands::Drained);
         // A node that is cut off does not know this.
         let told = |status: &ClusterStatus| {
             status.nodes.iter().any(drains) && status.groups.iter().all(|group| group.leader != Some(self.victim))

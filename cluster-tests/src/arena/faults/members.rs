@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use conclave_daemon::admin::cluster::{NodeLine, NodeStands};
+use conclave_daemon::admin::cluster::{NodeRow, NodeStands};
 
 use super::class::Class;
 use super::fault::{BACK_MAX, Fault, MAJORITY, Scene};
@@ -71,7 +71,7 @@ impl Fault for Growth {
         if held_back == 0 && !self.cut.is_empty() {
             return None;
         }
-        let serves = |line: &NodeLine| line.node == self.new && line.stands == NodeStands::Serving;
+        let serves = |line: &NodeRow| line.node == self.new && line.stands == NodeStands::Serving;
         // A node that is cut off does not know this.
         let known = scene.arena.statuses().iter().any(|status| status.nodes.iter().any(serves));
         known.then(|| format!("node {} serves; {held_back} bytes were held back", self.new))

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use conclave_daemon::admin::cluster::{ClusterStatus, GroupLine};
+use conclave_daemon::admin::cluster::{ClusterStatus, RaftGroupRow};
 
 use super::console::{COMMAND_MAX, PATIENCE, POLL_PAUSE};
 use super::ledger::{Duty, Kind};
@@ -113,7 +113,7 @@ impl Site {
         let mut complaints = status.reasons.clone();
         complaints.extend(status.warnings.iter().filter(|warning| warning.contains("accept-loss")).cloned());
         complaints.extend(self.troubles.leaving.iter().map(|node| format!("the status still lists node {node}")));
-        if status.groups.iter().any(GroupLine::is_moving) {
+        if status.groups.iter().any(RaftGroupRow::is_moving) {
             complaints.push("replicas are moving".to_owned());
         }
         complaints

@@ -1,6 +1,6 @@
 //! Faults of nodes and links. A lasting one comes only if every group keeps a majority without its victim.
 
-use conclave_daemon::admin::cluster::{ClusterStatus, GroupLine, NodeStands};
+use conclave_daemon::admin::cluster::{ClusterStatus, RaftGroupRow, NodeStands};
 use conclave_meta::REPLICAS;
 
 use super::Finding;
@@ -58,7 +58,7 @@ impl Site {
             return Ok(node == *second && !impaired.contains_key(first));
         }
 
-        let keeps_majority = |group: &GroupLine| {
+        let keeps_majority = |group: &RaftGroupRow| {
             let working = group.voters.iter().filter(|voter| **voter != node && !impaired.contains_key(voter));
 
             group.is_led() && group.voters.len() >= REPLICAS && 2 * working.count() > group.voters.len()

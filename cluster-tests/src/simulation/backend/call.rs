@@ -2,7 +2,7 @@
 
 use std::task::Poll;
 
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::RequestKind;
 
 use super::Context;
@@ -24,7 +24,7 @@ impl Call {
     }
 
     /// A call has no timeout of its own: a node that lives must answer.
-    pub fn poll(self, context: &mut Context<'_>) -> Poll<Option<Verdict>> {
+    pub fn poll(self, context: &mut Context<'_>) -> Poll<Option<HomeReply>> {
         if context.process(self.node) != self.process {
             return Poll::Ready(None);
         }

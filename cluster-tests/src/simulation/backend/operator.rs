@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::task::Poll;
 
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_muc::events::EventKinds;
 use conclave_muc::{BackendSettings, RoomPrefixes};
@@ -133,7 +133,7 @@ impl Operator {
         self.call = None;
         self.next_call_at = context.within(PAUSE_MS_MAX);
 
-        if matches!(verdict, Some(Verdict::BackendSettings(logged)) if *logged == *self.newest()) {
+        if matches!(verdict, Some(HomeReply::BackendSettings(logged)) if *logged == *self.newest()) {
             self.confirmed = self.versions.len();
             context.record(BackendEvent::InForce { settings: ChosenSettings::of(self.newest()) });
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::task::Poll;
 
 use conclave_cluster::Shard;
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::feed::{FeedContent, FeedQuery, FeedStart, PAGE_BYTES_MAX, PAGE_EVENTS_MAX, ShardCursor, ShardPage};
 use conclave_daemon::admin::EventJson;
@@ -95,7 +95,7 @@ impl Reader {
             self.next_call_at = context.within(DOWN_MS_MAX);
         }
 
-        let Some(Verdict::Events(page)) = verdict else { return context.meet(Hazard::ShardUnavailable) };
+        let Some(HomeReply::Events(page)) = verdict else { return context.meet(Hazard::ShardUnavailable) };
         if !page.items.is_empty() && context.fails_once_in(5) {
             return context.meet(Hazard::PageLost);
         }

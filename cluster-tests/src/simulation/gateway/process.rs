@@ -1,6 +1,6 @@
 //! The gateway task of one run of a node. It executes the outputs of the election, and writes while its lease holds.
 
-use conclave_cluster::delivery::answer::{BoundAt, Verdict};
+use conclave_cluster::delivery::answer::{BoundAt, HomeReply};
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::gateway::election::{ElectionDriver, ElectionOutput, Fitness};
 use conclave_cluster::gateway::gaps::{Gaps, Preparation};
@@ -223,10 +223,10 @@ impl Candidate {
     fn hear(&mut self, answer: Answered, fitness: Fitness, requests: &mut Requests, world: &mut World) {
         let now = world.now();
         match (answer.purpose, answer.verdict) {
-            (Purpose::Locate, Some(Verdict::Sessions(mut holders))) => self.driver.located(holders.pop(), fitness, now),
+            (Purpose::Locate, Some(HomeReply::Sessions(mut holders))) => self.driver.located(holders.pop(), fitness, now),
             (Purpose::Locate, _) => self.driver.unanswered(now),
-            (Purpose::Move, Some(Verdict::CaughtUp { .. })) => self.driver.moved(Ok(()), now),
-            (Purpose::Move, Some(Verdict::Missed)) => {
+            (Purpose::Move, Some(HomeReply::CaughtUp { .. })) => self.driver.moved(Ok(()), now),
+            (Purpose::Move, Some(HomeReply::Missed)) => {
                 requests.drop_session(world);
                 self.driver.moved(Err(NotResumed::Lost), now);
             }
@@ -235,7 +235,7 @@ impl Candidate {
                 requests.drop_session(world);
                 self.driver.moved(Err(NotResumed::NotNow), now);
             }
-            (Purpose::Bind, Some(Verdict::Done)) => {
+            (Purpose::Bind, Some(HomeReply::Done)) => {
                 requests.make_movable(world);
                 self.driver.bound(true, now);
             }
@@ -272,11 +272,11 @@ impl Gateway {
         false
     }
 
-    fn finish_step(&mut self, verdict: Option<Verdict>, remote: &mut Remote, now: u64) {
+    fn finish_step(&mut self, verdict: Option<HomeReply>, remote: &mut Remote, now: u64) {
         match (self.preparing.take(), verdict) {
-            (Some(Preparation::Locate), Some(Verdict::Sessions(holders))) => self.gaps.located(holders.first(), 0..1, now),
-            (Some(Preparation::Clear(_)), Some(Verdict::Done)) => self.gaps.cleared(),
-            (Some(Preparation::Report(reports)), Some(verdict @ Verdict::Notified { .. })) => {
+            (Some(Preparation::Locate), Some(HomeReply::Sessions(holders))) => self.gaps.located(holders.first(), 0..1, now),
+            (Some(Preparation::Clear(_)), Some(HomeReply::Done)) => self.gaps.cleared(),
+            (Some(Preparation::Report(reports)), Some(verdict @ HomeReply::Notified { .. })) => {
                 self.gaps.answered(&reports[0], Some(&verdict));
                 remote.losses.note_reported();
             }
@@ -288,15 +288,15 @@ impl Gateway {
         match (answer.purpose, answer.verdict) {
             (Purpose::Renew { asked_at }, verdict) => {
                 self.renew_at = Some(asked_at + timing.renew_every_ms());
-                if let Some(Verdict::Sessions(holders)) = verdict
+                if let Some(HomeReply::Sessions(holders)) = verdict
                     && self.lease.renew(holders.first(), asked_at, timing, now) == Renewal::Lost
                 {
                     requests.end_session(End::Lost);
                 }
             }
             (Purpose::Prepare, verdict) => self.finish_step(verdict, remote, now),
-            (Purpose::Rebind, Some(Verdict::Replaced | Verdict::Missed)) => requests.end_session(End::Lost),
-            (Purpose::Rebind, Some(Verdict::Moved)) => requests.end_session(End::Moved),
+            (Purpose::Rebind, Some(HomeReply::Replaced | HomeReply::Missed)) => requests.end_session(End::Lost),
+            (Purpose::Rebind, Some(HomeReply::Moved)) => requests.end_session(End::Moved),
             (Purpose::Rebind, _) => {}
             (purpose, _) => unreachable!("a gateway does not await {purpose:?}"),
         }

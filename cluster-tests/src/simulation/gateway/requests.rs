@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use conclave_accounts::SessionRequest;
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::{Request, RequestKind, Resume};
 use conclave_cluster::gateway;
 use conclave_cluster::gateway::election::holder_query;
@@ -32,7 +32,7 @@ pub enum Purpose {
 pub struct Answered {
     pub purpose: Purpose,
     /// `None` after a timeout.
-    pub verdict: Option<Verdict>,
+    pub verdict: Option<HomeReply>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use conclave_accounts::remote;
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::Bounce;
 use conclave_cluster::home::{JobResult, Notice};
@@ -55,7 +55,7 @@ impl Process {
     async fn carry_envelopes(&self, from: u16, to: u16, batch: RequestKind) {
         let shard = if to == remote::LANE { shard_of(&self.cluster.service.domains.rooms) } else { to };
         let heard = match self.ask_own(shard, batch).await {
-            Some(Verdict::Heard(number)) => Some(number),
+            Some(HomeReply::Heard(number)) => Some(number),
             _ => None,
         };
 

@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use conclave_accounts::{BindOptions, SessionRequest};
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::Bounce;
 use conclave_cluster::journal::mirror::SessionParts;
@@ -50,7 +50,7 @@ impl Process {
 
         let rebindings = self.rebindings.get();
         let request = SessionRequest::Bind { session, attachment: Default::default(), options: Some(options) };
-        if filled(self.ask_account(&held, request)).await != Some(Verdict::Done) || held.is_ended() {
+        if filled(self.ask_account(&held, request)).await != Some(HomeReply::Done) || held.is_ended() {
             held.end(End::Lost);
             return None;
         }
@@ -82,9 +82,9 @@ impl Process {
         };
         let verdict = self.ask_account(&held, request);
         self.spawn(async move |_| match filled(verdict).await {
-            Some(Verdict::Replaced) => held.end(End::Replaced),
-            Some(Verdict::Missed) => held.end(End::Lost),
-            Some(Verdict::Moved) => held.end(End::Moved),
+            Some(HomeReply::Replaced) => held.end(End::Replaced),
+            Some(HomeReply::Missed) => held.end(End::Lost),
+            Some(HomeReply::Moved) => held.end(End::Moved),
             _ => {}
         });
     }

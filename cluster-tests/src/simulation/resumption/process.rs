@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use conclave_accounts::SessionRequest;
-use conclave_cluster::delivery::answer::{BoundAt, Verdict};
+use conclave_cluster::delivery::answer::{BoundAt, HomeReply};
 use conclave_cluster::delivery::request::{Request, RequestKind, WhichSessions};
 use conclave_cluster::gateway::GENERATION;
 use conclave_cluster::journal::counts::{Begun, Numbered};
@@ -51,7 +51,7 @@ pub struct Process {
 }
 
 struct Waiting {
-    verdict: Slot<Option<Verdict>>,
+    verdict: Slot<Option<HomeReply>>,
     stanza: Option<(Rc<HeldSession>, Begun)>,
 }
 
@@ -113,7 +113,7 @@ impl Process {
     }
 
     /// Sends a request of a session. The client's `stanza` counts as handled when the request is answered.
-    pub fn ask(&self, held: &Rc<HeldSession>, shard: u16, kind: RequestKind, stanza: Option<Begun>) -> Slot<Option<Verdict>> {
+    pub fn ask(&self, held: &Rc<HeldSession>, shard: u16, kind: RequestKind, stanza: Option<Begun>) -> Slot<Option<HomeReply>> {
         let Numbered { number, floor } = stanza.and_then(|stanza| stanza.numbered).unwrap_or_else(|| {
             let number = held.next_number.replace(held.next_number.get() + 1);
             Numbered { number, floor: number }
@@ -130,22 +130,22 @@ impl Process {
         self.send(shard, request, stanza.map(|stanza| (held.clone(), stanza)))
     }
 
-    pub fn ask_account(&self, held: &Rc<HeldSession>, request: SessionRequest) -> Slot<Option<Verdict>> {
+    pub fn ask_account(&self, held: &Rc<HeldSession>, request: SessionRequest) -> Slot<Option<HomeReply>> {
         self.ask(held, shard_of_account(&held.session), RequestKind::Session(request), None)
     }
 
-    pub async fn ask_own(&self, shard: u16, kind: RequestKind) -> Option<Verdict> {
+    pub async fn ask_own(&self, shard: u16, kind: RequestKind) -> Option<HomeReply> {
         let session = Session { jid: self.jid.clone(), id: self.id };
         filled(self.ask_as(session, self.next_number(), shard, kind)).await
     }
 
     /// Sends a request of a session that has no client.
-    pub fn ask_as(&self, session: Session, number: u64, shard: u16, kind: RequestKind) -> Slot<Option<Verdict>> {
+    pub fn ask_as(&self, session: Session, number: u64, shard: u16, kind: RequestKind) -> Slot<Option<HomeReply>> {
         self.send(shard, Request { session, generation: 0, login_version: 0, stream: None, number, floor: number, kind }, None)
     }
 
     /// Sends a request of one of the gateway's sessions.
-    pub fn ask_as_gateway(&self, session: Session, shard: u16, kind: RequestKind) -> Slot<Option<Verdict>> {
+    pub fn ask_as_gateway(&self, session: Session, shard: u16, kind: RequestKind) -> Slot<Option<HomeReply>> {
         let number = self.next_number();
         self.send(
             shard,
@@ -167,7 +167,7 @@ impl Process {
     pub async fn locate(&self, session: &Session) -> Result<Option<BoundAt>, NotResumed> {
         let which = WhichSessions { of: Some(session.jid.to_bare().into()), after: None, max: u32::MAX };
         match self.ask_own(shard_of_account(session), RequestKind::Sessions(which)).await {
-            Some(Verdict::Sessions(all)) => Ok(all.into_iter().find(|bound| bound.session == *session)),
+            Some(HomeReply::Sessions(all)) => Ok(all.into_iter().find(|bound| bound.session == *session)),
             _ => Err(NotResumed::NotNow),
         }
     }
@@ -182,7 +182,7 @@ impl Process {
             for (session, number, verdict) in answered {
                 let Some(waiting) = self.waiting.borrow_mut().remove(&(shard, session, number)) else { continue };
                 match (waiting.stanza, &verdict) {
-                    (Some((held, stanza)), Some(Verdict::Letters(letters))) => {
+                    (Some((held, stanza)), Some(HomeReply::Letters(letters))) => {
                         self.carry_letters(held, stanza, number, letters.clone())
                     }
                     (Some((held, stanza)), _) => held.finish(stanza),
@@ -198,7 +198,7 @@ impl Process {
         }
     }
 
-    fn send(&self, shard: u16, request: Request, stanza: Option<(Rc<HeldSession>, Begun)>) -> Slot<Option<Verdict>> {
+    fn send(&self, shard: u16, request: Request, stanza: Option<(Rc<HeldSession>, Begun)>) -> Slot<Option<HomeReply>> {
         let (key, verdict) = ((shard, request.session.id, request.number), Slot::default());
         self.waiting.borrow_mut().insert(key, Waiting { verdict: verdict.clone(), stanza });
         self.with_edge(shard, |edge, net| edge.ask(request, net));

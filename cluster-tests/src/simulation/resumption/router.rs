@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use conclave_accounts::SessionRequest;
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::journal::counts::Begun;
 use conclave_cluster::routing::bounce::request_to_user;
@@ -81,6 +81,6 @@ impl Process {
         self.journal.flush().await;
         let revision = held.mirror.borrow().header().revision();
         let request = SessionRequest::Resumable { session: held.session.clone(), moves: held.moves(), revision };
-        filled(self.ask_account(held, request)).await == Some(Verdict::Done)
+        filled(self.ask_account(held, request)).await == Some(HomeReply::Done)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_xmpp::{BareJid, Element, FullJid, Session, Stanza};
 
@@ -136,10 +136,10 @@ impl World {
                 if !client.pending.remove(number) && !was_relayed {
                     client.oddities.push(format!("request {number} is answered again"));
                 }
-                if *verdict == Some(Verdict::Done) && !was_relayed {
+                if *verdict == Some(HomeReply::Done) && !was_relayed {
                     client.answers.push(*number);
                 }
-                if *verdict == Some(Verdict::Relayed) {
+                if *verdict == Some(HomeReply::Relayed) {
                     client.relayed.insert(*number);
                 }
             }

@@ -4,7 +4,7 @@ use cluster_tests::ProcessCluster;
 use cluster_tests::arena::passage::Passage;
 use cluster_tests::arena::wait::{awaited, awaited_while};
 use conclave_daemon::admin::client::AdminClient;
-use conclave_daemon::admin::cluster::NodeLine;
+use conclave_daemon::admin::cluster::NodeRow;
 use conclave_daemon::admin::safe_stop::DrainWhenSafe;
 
 use super::three;
@@ -20,7 +20,7 @@ fn the_gateway_leaves_a_cut_link_and_only_one_end_may_stop() {
         ("CONCLAVE_SITE_ONLY_ROOMS", "false"),
     ]);
 
-    let has_score = |line: &NodeLine| line.figures.as_ref().is_some_and(|figures| figures.score.is_some());
+    let has_score = |line: &NodeRow| line.figures.as_ref().is_some_and(|figures| figures.score.is_some());
     let status =
         cluster.await_status(1, "a gateway and scores", |status| status.gateway.is_some() && status.nodes.iter().all(has_score));
     let gateway = status.gateway.unwrap();

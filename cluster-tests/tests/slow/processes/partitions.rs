@@ -5,13 +5,13 @@ use cluster_tests::arena::wait::LIMIT;
 use cluster_tests::traffic::client::{SERVICE, error_of, is_groupchat};
 use cluster_tests::{ClusterClient, ProcessCluster};
 use conclave_cluster::ShardMap;
-use conclave_daemon::admin::cluster::{GroupLine, NodeStands};
+use conclave_daemon::admin::cluster::{RaftGroupRow, NodeStands};
 use conclave_xmpp::{BareJid, Element};
 use tokio::time::Instant;
 
 use super::PROGRAM;
 
-fn room_in(group: &GroupLine, map: &ShardMap) -> String {
+fn room_in(group: &RaftGroupRow, map: &ShardMap) -> String {
     let shard_of = |room: &str| map.shard_of(&BareJid::parse(&format!("{room}@{SERVICE}")).unwrap());
     (0..).map(|number| format!("split{number}")).find(|room| Some(shard_of(room)) == group.shard).unwrap()
 }

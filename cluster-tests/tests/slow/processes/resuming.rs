@@ -10,7 +10,7 @@ use cluster_tests::traffic::client::{
 };
 use cluster_tests::{ClusterClient, ProcessCluster};
 use conclave_client::ConnectionError;
-use conclave_daemon::admin::cluster::{NodeLine, NodeStands};
+use conclave_daemon::admin::cluster::{NodeRow, NodeStands};
 use conclave_node::ticks::wall_clock;
 use conclave_testkit::assert_fails_with;
 use conclave_xmpp::{Element, Timestamp, ns};
@@ -92,7 +92,7 @@ impl Train {
     }
 
     fn await_death(&self, node: u32) {
-        let is_dead = |line: &NodeLine| line.node == node && matches!(line.stands, NodeStands::Drained | NodeStands::Down);
+        let is_dead = |line: &NodeRow| line.node == node && matches!(line.stands, NodeStands::Drained | NodeStands::Down);
         self.cluster.await_status(self.nodes[2], "the end of the node", |status| status.nodes.iter().any(is_dead));
     }
 }

@@ -28,8 +28,8 @@ use crate::remote::has_status;
 use crate::{Decision, SessionState};
 pub use change::SeatChange;
 pub use cursor::{Cursor, moves_cursor};
-pub use held_lines::HeldLine;
-pub use own_lines::OwnLine;
+pub use held_lines::HeldMessage;
+pub use own_lines::OwnMessage;
 pub(crate) use own_lines::{note_join_or_leave, note_said, return_refused};
 pub use removal::is_leave_after_gap;
 use removal::remove_from_room;
@@ -70,7 +70,7 @@ pub struct SeatAbroad {
     /// The repair in progress. Only a seat that is `Joined` has one. Since feature level 21.
     pub repair: Option<Box<Repair>>,
     /// The user's lines that the room has not reflected yet, oldest first. Since feature level 21.
-    pub own_lines: Vec<OwnLine>,
+    pub own_lines: Vec<OwnMessage>,
     /// Whether the user knows that the client's list of occupants may be stale. Since feature level 22.
     pub has_stale_list: bool,
 }
@@ -245,7 +245,7 @@ impl SeatAbroad {
     pub(crate) fn bytes(&self) -> usize {
         let cursor = self.cursor.as_ref().map_or(0, Cursor::bytes);
         let repair = self.repair.as_ref().map_or(0, |_| repair::BYTES);
-        let own_lines: usize = self.own_lines.iter().map(OwnLine::bytes).sum();
+        let own_lines: usize = self.own_lines.iter().map(OwnMessage::bytes).sum();
 
         self.limited_bytes() + cursor + repair + own_lines
     }

@@ -3,7 +3,7 @@
 use std::num::IntErrorKind;
 use std::sync::Arc;
 
-use conclave_xmpp::upload::{NAMESPACE, UploadTerms};
+use conclave_xmpp::upload::{NAMESPACE, UploadSettings};
 use conclave_xmpp::{BareJid, Condition, Element, Encoded, Feature, Iq, Limit, Session, StanzaError};
 
 use super::records::Usage;
@@ -20,7 +20,7 @@ const MEDIA_TYPE: Limit = Limit::bytes("the content-type of a file", 255);
 
 impl Decision {
     /// Decides a request for a slot. `room` is how many more bytes of files the home's disk can take.
-    pub fn give_slot(&mut self, session: &Session, iq: &Iq, terms: &UploadTerms, room: u64) -> Result<(), StanzaError> {
+    pub fn give_slot(&mut self, session: &Session, iq: &Iq, terms: &UploadSettings, room: u64) -> Result<(), StanzaError> {
         let owner = session.jid.to_bare();
         self.check_login(&owner)?;
 
@@ -37,7 +37,7 @@ impl Decision {
         owner: BareJid,
         shard: u16,
         iq: &Iq,
-        terms: &UploadTerms,
+        terms: &UploadSettings,
         room: u64,
     ) -> Result<Encoded, StanzaError> {
         let url = terms.url.as_ref().ok_or_else(|| StanzaError::wait("uploads are turned off at the moment"))?;
@@ -131,7 +131,7 @@ fn media_type(request: &Element) -> Result<String, StanzaError> {
     Ok(essence.to_ascii_lowercase())
 }
 
-fn check_quotas(used: Usage, size: u64, terms: &UploadTerms) -> Result<(), StanzaError> {
+fn check_quotas(used: Usage, size: u64, terms: &UploadSettings) -> Result<(), StanzaError> {
     let quotas = [
         (used.files, 1, terms.account_files_max, "files (`account_files_max`)"),
         (used.bytes, size, terms.account_bytes_max, "bytes of files (`account_files_bytes_max`)"),

@@ -7,7 +7,7 @@ use conclave_xmpp::urgency::Urgency;
 use conclave_xmpp::{BareJid, Encoded, Jid, Timestamp};
 
 use super::{BoundSession, SessionChange};
-use crate::features::remote_rooms::{HeldLine, RoomView, SeatAbroad};
+use crate::features::remote_rooms::{HeldMessage, RoomView, SeatAbroad};
 use crate::features::{presence, push};
 use crate::planted::{self, Bug};
 use crate::{AccountStep, Decision};
@@ -22,7 +22,7 @@ pub struct SessionState {
     /// The seats in remote rooms, one for each room. Since feature level 16.
     pub seats: Vec<SeatAbroad>,
     /// The lines of those rooms that wait for the end of a repair, oldest first. Since feature level 21.
-    pub held_lines: Vec<HeldLine>,
+    pub held_lines: Vec<HeldMessage>,
     /// What the client knows of those rooms. Since feature level 22.
     pub views: Vec<RoomView>,
     /// The id of the last query for the client's features, which derives from its caps (XEP-0115). The answer removes its prefix.
@@ -59,7 +59,7 @@ impl SessionState {
     pub(crate) fn bytes(&self) -> usize {
         let directed = self.directed.iter().map(|jid| jid.as_str().len());
         let seats = self.seats.iter().map(SeatAbroad::bytes);
-        let held_lines = self.held_lines.iter().map(HeldLine::bytes);
+        let held_lines = self.held_lines.iter().map(HeldMessage::bytes);
         let views = self.views.iter().map(RoomView::bytes);
 
         self.wanted.len() + directed.chain(seats).chain(held_lines).chain(views).sum::<usize>()

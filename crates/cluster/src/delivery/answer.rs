@@ -11,7 +11,7 @@ use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, Session, Timestamp};
 
 use super::teams::TeamProgress;
-use super::trash::{TrashAnswer, TrashedFileLine};
+use super::trash::{TrashAnswer, TrashedFileRow};
 use crate::feed::ShardPage;
 use crate::gateway::gaps;
 use crate::gateway::takeover::RemotePage;
@@ -39,12 +39,12 @@ pub struct Answer {
     /// The sequence number of the answered request.
     pub number: u64,
     /// The outcome of the request.
-    pub verdict: Verdict,
+    pub verdict: HomeReply,
 }
 
-/// The outcome of a request.
+/// The home's reply to a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Verdict {
+pub enum HomeReply {
     /// The request is finished. Either its entry is committed, or the same frame carries the reply stanzas.
     Done,
     /// The home has relayed an IQ to another session, and waits for the reply. The edge stops retrying the request. The home
@@ -64,7 +64,7 @@ pub enum Verdict {
     /// A page of the public rooms of the shard.
     RoomPage(RoomPage),
     /// Descriptions for administrators: of the requested room, or of all rooms of the shard.
-    Rooms(Vec<RoomLine>),
+    Rooms(Vec<ShardRoomRow>),
     /// The rooms that a search has found.
     Found(Vec<FoundRoom>),
     /// The bound sessions that match the request's filter.
@@ -103,7 +103,7 @@ pub enum Verdict {
     /// The record of a file after the request, if there is one.
     File(Option<Box<FileRecord>>),
     /// Files in the trash.
-    TrashedFiles(Vec<TrashedFileLine>),
+    TrashedFiles(Vec<TrashedFileRow>),
     /// Each shard that has yet to confirm envelopes, with the number of the last one.
     Unconfirmed(Vec<(u16, u64)>),
     /// A page of an account's export.
@@ -131,7 +131,7 @@ pub enum Verdict {
 
 /// A room as administrators see it.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct RoomLine {
+pub struct ShardRoomRow {
     /// The room's bare JID.
     pub jid: String,
     /// The number of occupants, counting each nick once.

@@ -6,7 +6,7 @@ use conclave_muc::{Audience, Effect, Origin, SeatChange, Seated, Seats, StanzaLi
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{Attachment, BareJid, Encoded, Session, Timestamp};
 
-use crate::delivery::answer::{Answer, Verdict};
+use crate::delivery::answer::{Answer, HomeReply};
 use crate::delivery::view_set::ViewSet;
 
 /// The effects of one log entry or one reply, addressed to the sessions of some edges.
@@ -205,14 +205,14 @@ impl Frame {
     }
 
     /// Adds the answer to a request.
-    pub fn answer(&mut self, session: u64, number: u64, verdict: Verdict, attachment: Attachment) {
+    pub fn answer(&mut self, session: u64, number: u64, verdict: HomeReply, attachment: Attachment) {
         self.answers.push(Answer { session, number, verdict });
         self.concern(attachment);
     }
 
     /// Adds the answer `Done` for `origin`, the request that caused a log entry.
     pub fn answer_origin(&mut self, origin: &Origin) {
-        self.answer(origin.session.id, origin.number, Verdict::Done, origin.attachment);
+        self.answer(origin.session.id, origin.number, HomeReply::Done, origin.attachment);
     }
 
     /// Records that the edge on the attachment's node needs this frame.

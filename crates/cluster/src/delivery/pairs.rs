@@ -10,29 +10,29 @@ use conclave_accounts::files::{FileAction, FileId, FileRecord};
 use conclave_muc::{BackendSettings, RoomPage, RoomQuery};
 use conclave_xmpp::{BareJid, Fragment, FullJid, Session};
 
-use super::answer::{BoundAt, FoundRoom, RoomLine, Verdict};
+use super::answer::{BoundAt, FoundRoom, ShardRoomRow, HomeReply};
 use super::request::{RequestKind, Search, WhichSessions};
 use super::room_list::WhichRooms;
 use super::teams::{TeamProgress, TeamQuery};
-use super::trash::{TrashAnswer, TrashRequest, TrashedFileLine, WantedFiles};
+use super::trash::{TrashAnswer, TrashRequest, TrashedFileRow, WantedFiles};
 use crate::feed::{FeedQuery, ShardPage};
 use crate::gateway::takeover::RemotePage;
 
 /// A request to a home whose type determines that of the reply.
 ///
 /// ```
-/// # use conclave_cluster::delivery::{answer::Verdict, pairs::HomeRequest};
+/// # use conclave_cluster::delivery::{answer::HomeReply, pairs::HomeRequest};
 /// # use conclave_cluster::feed::{FeedQuery, ShardPage};
-/// let page: Option<ShardPage> = FeedQuery::read_reply(Verdict::Declined);
+/// let page: Option<ShardPage> = FeedQuery::read_reply(HomeReply::Declined);
 /// assert!(page.is_none());
 /// ```
 ///
 /// A caller that expects another reply does not compile:
 ///
 /// ```compile_fail,E0308
-/// # use conclave_cluster::delivery::{answer::Verdict, pairs::HomeRequest, teams::TeamProgress};
+/// # use conclave_cluster::delivery::{answer::HomeReply, pairs::HomeRequest, teams::TeamProgress};
 /// # use conclave_cluster::feed::FeedQuery;
-/// let page: Option<TeamProgress> = FeedQuery::read_reply(Verdict::Declined);
+/// let page: Option<TeamProgress> = FeedQuery::read_reply(HomeReply::Declined);
 /// ```
 pub trait HomeRequest {
     /// What the caller gets from the home.
@@ -42,7 +42,7 @@ pub trait HomeRequest {
     fn into_kind(self) -> RequestKind;
 
     /// `None` if the home has answered otherwise: it has declined the request, or cannot decode it.
-    fn read_reply(answer: Verdict) -> Option<Self::Reply>;
+    fn read_reply(answer: HomeReply) -> Option<Self::Reply>;
 }
 
 /// Implements [`HomeRequest`]. A row has the two types, the arm that packs the request, and the arm that unpacks the reply.
@@ -56,7 +56,7 @@ macro_rules! pairs {
                 $kind
             }
 
-            fn read_reply(answer: Verdict) -> Option<$reply> {
+            fn read_reply(answer: HomeReply) -> Option<$reply> {
                 if let $answer = answer { Some($value) } else { None }
             }
         }
@@ -66,83 +66,83 @@ macro_rules! pairs {
 pairs! {
     RoomQuery => RoomPage {
         query => RequestKind::RoomPage(query),
-        Verdict::RoomPage(page) => page,
+        HomeReply::RoomPage(page) => page,
     }
-    DescribeRoom => Option<RoomLine> {
+    DescribeRoom => Option<ShardRoomRow> {
         DescribeRoom(room) => RequestKind::DescribeRooms(Some(room)),
-        Verdict::Rooms(rooms) => rooms.into_iter().next(),
+        HomeReply::Rooms(rooms) => rooms.into_iter().next(),
     }
-    WhichRooms => Vec<RoomLine> {
+    WhichRooms => Vec<ShardRoomRow> {
         which => RequestKind::DescribeRoomPage(which),
-        Verdict::Rooms(rooms) => rooms,
+        HomeReply::Rooms(rooms) => rooms,
     }
     Search => Vec<FoundRoom> {
         search => RequestKind::Search(search),
-        Verdict::Found(rooms) => rooms,
+        HomeReply::Found(rooms) => rooms,
     }
     TrashRequest => TrashAnswer {
         request => RequestKind::Trash(Box::new(request)),
-        Verdict::Trash(answer) => *answer,
+        HomeReply::Trash(answer) => *answer,
     }
 
     WhichSessions => Vec<BoundAt> {
         which => RequestKind::Sessions(which),
-        Verdict::Sessions(sessions) => sessions,
+        HomeReply::Sessions(sessions) => sessions,
     }
     RemoteSessionsAfter => RemotePage {
         RemoteSessionsAfter(after) => RequestKind::RemoteSessions(after),
-        Verdict::RemoteSessions(page) => *page,
+        HomeReply::RemoteSessions(page) => *page,
     }
     EndSessions => () {
         EndSessions(sessions) => RequestKind::EndSessions(sessions),
-        Verdict::Done => (),
+        HomeReply::Done => (),
     }
     EdgeEnds => () {
         EdgeEnds => RequestKind::EdgeEnds,
-        Verdict::Done => (),
+        HomeReply::Done => (),
     }
 
     VCardOf => Option<Fragment> {
         VCardOf(account) => RequestKind::VCardOf(account),
-        Verdict::VCard(vcard) => vcard,
+        HomeReply::VCard(vcard) => vcard,
     }
     ExportOf => ExportPage {
         ExportOf { account, cursor } => RequestKind::Export(account, cursor),
-        Verdict::Exported(page) => page,
+        HomeReply::Exported(page) => page,
     }
     PushRequest => () {
         request => RequestKind::Push(request),
-        Verdict::Done => (),
+        HomeReply::Done => (),
     }
     Undelivered => () {
         purged => RequestKind::PurgeUndelivered(purged),
-        Verdict::Done => (),
+        HomeReply::Done => (),
     }
     UnconfirmedAmong => Vec<(u16, u64)> {
         UnconfirmedAmong(awaited) => RequestKind::Unconfirmed(awaited),
-        Verdict::Unconfirmed(unconfirmed) => unconfirmed,
+        HomeReply::Unconfirmed(unconfirmed) => unconfirmed,
     }
 
     ActOnFile => Option<FileRecord> {
         ActOnFile { id, action } => RequestKind::File(id, action),
-        Verdict::File(record) => record.map(|record| *record),
+        HomeReply::File(record) => record.map(|record| *record),
     }
-    WantedFiles => Vec<TrashedFileLine> {
+    WantedFiles => Vec<TrashedFileRow> {
         wanted => RequestKind::TrashedFiles(wanted),
-        Verdict::TrashedFiles(files) => files,
+        HomeReply::TrashedFiles(files) => files,
     }
 
     FeedQuery => ShardPage {
         query => RequestKind::Events(query),
-        Verdict::Events(page) => *page,
+        HomeReply::Events(page) => *page,
     }
     LoggedBackendSettings => BackendSettings {
         LoggedBackendSettings => RequestKind::BackendSettings,
-        Verdict::BackendSettings(settings) => *settings,
+        HomeReply::BackendSettings(settings) => *settings,
     }
     TeamQuery => TeamProgress {
         query => RequestKind::Teams(Box::new(query)),
-        Verdict::Teams(progress) => *progress,
+        HomeReply::Teams(progress) => *progress,
     }
 }
 
@@ -188,7 +188,7 @@ pub struct LoggedBackendSettings;
 pub enum ImportReply<T> {
     /// The home has stored the data. For a request without data, it would have.
     Accepted(T),
-    /// See [`Verdict::Busy`].
+    /// See [`HomeReply::Busy`].
     Busy,
     /// The home has refused the request, or cannot decode it.
     Declined,
@@ -201,10 +201,10 @@ impl HomeRequest for ImportRequest {
         RequestKind::Import(Box::new(self))
     }
 
-    fn read_reply(answer: Verdict) -> Option<Self::Reply> {
+    fn read_reply(answer: HomeReply) -> Option<Self::Reply> {
         Some(match answer {
-            Verdict::Done => ImportReply::Accepted(()),
-            Verdict::Busy => ImportReply::Busy,
+            HomeReply::Done => ImportReply::Accepted(()),
+            HomeReply::Busy => ImportReply::Busy,
             _ => ImportReply::Declined,
         })
     }
@@ -217,10 +217,10 @@ impl HomeRequest for MessageImport {
         RequestKind::ImportMessages(Box::new(self))
     }
 
-    fn read_reply(answer: Verdict) -> Option<Self::Reply> {
+    fn read_reply(answer: HomeReply) -> Option<Self::Reply> {
         Some(match answer {
-            Verdict::ImportProgress(progress) => ImportReply::Accepted(progress),
-            Verdict::Busy => ImportReply::Busy,
+            HomeReply::ImportProgress(progress) => ImportReply::Accepted(progress),
+            HomeReply::Busy => ImportReply::Busy,
             _ => ImportReply::Declined,
         })
     }
@@ -249,10 +249,10 @@ impl HomeRequest for TokenRequest {
         RequestKind::FastTokens(Box::new(self))
     }
 
-    fn read_reply(answer: Verdict) -> Option<TokenReply> {
+    fn read_reply(answer: HomeReply) -> Option<TokenReply> {
         Some(match answer {
-            Verdict::FastTokens(stored, now) => TokenReply::Read { stored, now },
-            Verdict::Done => TokenReply::Changed,
+            HomeReply::FastTokens(stored, now) => TokenReply::Read { stored, now },
+            HomeReply::Done => TokenReply::Changed,
             _ => TokenReply::Declined,
         })
     }

@@ -2,7 +2,7 @@
 
 use conclave_xmpp::Timestamp;
 
-use super::answer::RoomLine;
+use super::answer::ShardRoomRow;
 
 /// The rooms that each home describes.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -32,7 +32,7 @@ impl WhichRooms {
     }
 
     /// Merges the sorted answers of the homes into a sorted page without gaps. Also returns whether more rooms follow.
-    pub fn merge(&self, answers: Vec<Vec<RoomLine>>) -> (Vec<RoomLine>, bool) {
+    pub fn merge(&self, answers: Vec<Vec<ShardRoomRow>>) -> (Vec<ShardRoomRow>, bool) {
         debug_assert!(self.max >= 2, "a page must advance the cursor");
 
         // Beyond the end of a full answer, rooms of that shard may be missing.

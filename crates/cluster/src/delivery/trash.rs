@@ -36,7 +36,7 @@ pub struct TrashAnswer {
     /// What the home has done.
     pub outcome: TrashOutcome,
     /// The page of a list.
-    pub lines: Vec<TrashLine>,
+    pub lines: Vec<TrashedRoomRow>,
     /// Whether another page follows.
     pub has_more: bool,
     /// How many rooms the shard has outside the trash.
@@ -59,7 +59,7 @@ pub enum TrashOutcome {
 
 /// A room in the trash.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct TrashLine {
+pub struct TrashedRoomRow {
     /// Unique within the shard.
     pub id: u64,
     /// The address that it had.
@@ -86,7 +86,7 @@ pub struct WantedFiles {
 
 /// A file in the trash.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct TrashedFileLine {
+pub struct TrashedFileRow {
     /// Its id.
     pub id: FileId,
     /// Its record, without the links.

@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 
 use conclave_meta::Incarnation;
 
-use crate::delivery::answer::Verdict;
+use crate::delivery::answer::HomeReply;
 use crate::delivery::request::Request;
 use crate::edge::{self, Bounce, Edge, Hole, Sessions};
 use crate::planted::{self, Bug};
@@ -67,7 +67,7 @@ pub enum EdgeDriverOutput {
         /// The sequence number of the answered request.
         number: u64,
         /// The outcome of the request; `None` if it is unknown.
-        verdict: Option<Verdict>,
+        verdict: Option<HomeReply>,
     },
     /// Send a stanza back to the user who sent it.
     Bounce(Bounce),

@@ -6,7 +6,7 @@ use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::{Encoded, Session, Stanza, StanzaError, StanzaName};
 
 use super::{Edge, Sessions, Waiting};
-use crate::delivery::answer::Verdict;
+use crate::delivery::answer::HomeReply;
 use crate::delivery::frame::Direct;
 use crate::delivery::request::{Request, RequestKind};
 use crate::delivery::{EncodedFrame, RoomEvent};
@@ -54,7 +54,7 @@ impl Reply {
 impl<H: Clone> Edge<H> {
     /// Decides whether to deliver the reply in `frame` to the requesting session. May send that session an error instead.
     pub(super) fn judge_reply(&self, frame: &EncodedFrame, sessions: &impl Sessions<Handle = H>) -> Option<Reply> {
-        let answer = frame.answers.first().filter(|answer| answer.verdict == Verdict::Done)?;
+        let answer = frame.answers.first().filter(|answer| answer.verdict == HomeReply::Done)?;
         let reply = Reply { asker: answer.session, is_logged: frame.index.is_some(), is_wanted: true };
         let waiting = self.places.get(&(answer.session, answer.number)).and_then(|place| self.waiting.get(place));
 

@@ -11,7 +11,7 @@ use conclave_accounts::features::remote_rooms::Gap;
 use conclave_accounts::{BoundSession, SessionRequest};
 use conclave_xmpp::{BareJid, Session};
 
-use crate::delivery::answer::{BoundAt, Verdict};
+use crate::delivery::answer::{BoundAt, HomeReply};
 use crate::delivery::request::RequestKind;
 
 const MARK: Option<i8> = Some(0);
@@ -152,8 +152,8 @@ impl Gaps {
     }
 
     /// Takes the home's answer.
-    pub fn answered(&mut self, report: &Report, verdict: Option<&Verdict>) {
-        let Some(&Verdict::Notified { is_complete, .. }) = verdict else { return };
+    pub fn answered(&mut self, report: &Report, verdict: Option<&HomeReply>) {
+        let Some(&HomeReply::Notified { is_complete, .. }) = verdict else { return };
 
         let key = (report.domain.clone(), report.shard);
         if is_complete && self.unreported.get(&key) == Some(report) {

@@ -7,7 +7,7 @@ use conclave_xmpp::{Attachment, BareJid, Encoded, Session, Stanza, StanzaError};
 use super::barrier::Unlogged;
 use super::context::HomeContext;
 use super::proposals::too_large;
-use crate::delivery::answer::{Answer, Verdict};
+use crate::delivery::answer::{Answer, HomeReply};
 use crate::delivery::frame::Direct;
 use crate::delivery::request::Request;
 
@@ -20,14 +20,14 @@ pub(super) struct Asking<'a> {
 
 impl Asking<'_> {
     /// The answer to the request, and the attachment that it goes to.
-    pub fn answer(self, verdict: Verdict) -> (Answer, Attachment) {
+    pub fn answer(self, verdict: HomeReply) -> (Answer, Attachment) {
         (Answer { session: self.request.session.id, number: self.request.number, verdict }, self.at)
     }
 
     /// The output that answers the request as done, still without stanzas.
     fn done(self) -> Unlogged {
         Unlogged {
-            answers: vec![self.answer(Verdict::Done)],
+            answers: vec![self.answer(HomeReply::Done)],
             asker: Some((self.request.session.clone(), self.at)),
             is_signal: self.request.kind.is_signal(),
             ..Unlogged::default()
@@ -72,10 +72,10 @@ impl HomeContext<'_> {
     }
 
     pub fn done(&mut self, asking: Asking<'_>) {
-        self.tell(asking, Verdict::Done);
+        self.tell(asking, HomeReply::Done);
     }
 
-    pub fn tell(&mut self, asking: Asking<'_>, verdict: Verdict) {
+    pub fn tell(&mut self, asking: Asking<'_>, verdict: HomeReply) {
         let answer = asking.answer(verdict);
         let unlogged = Unlogged { answers: vec![answer], ..Unlogged::default() };
         self.queue(unlogged);

@@ -9,7 +9,7 @@ use conclave_muc::BackendSettings;
 use super::answers::Asking;
 use super::context::HomeContext;
 use super::{Home, HomeOutput, Job};
-use crate::delivery::answer::Verdict;
+use crate::delivery::answer::HomeReply;
 use crate::planted::{self, Bug};
 use crate::shard::Shard;
 use crate::shard::entry::ShardChange;
@@ -32,8 +32,8 @@ impl HomeContext<'_> {
     /// Answers with the settings, unless an open question to meta's leader may still bring older ones.
     pub fn tell_backend_settings(&mut self, asking: Asking<'_>) {
         let verdict = match self.shared.settings_update.is_confirming {
-            true => Verdict::Declined,
-            false => Verdict::BackendSettings(Box::new(self.backend_settings().clone())),
+            true => HomeReply::Declined,
+            false => HomeReply::BackendSettings(Box::new(self.backend_settings().clone())),
         };
         self.tell(asking, verdict);
     }

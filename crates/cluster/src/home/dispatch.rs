@@ -12,7 +12,7 @@ use super::lookups::Found;
 use super::rooms::ToRoom;
 use super::rooms::parked_sessions::says_parked;
 use super::{Parts, full_disk};
-use crate::delivery::answer::Verdict;
+use crate::delivery::answer::HomeReply;
 use crate::delivery::request::{Request, RequestKind};
 use crate::planted::{self, Bug};
 
@@ -36,7 +36,7 @@ impl Parts {
         let session = request.session.id;
         let number = request.number;
         if self.sessions.has_moved_away(home, asking) {
-            return home.tell(asking, Verdict::Moved);
+            return home.tell(asking, HomeReply::Moved);
         }
         if home.is_answered(from, request) || home.shared.reading.contains(&(session, number)) {
             return;
@@ -71,7 +71,7 @@ impl Parts {
         match &request.kind {
             RequestKind::Room(_, stanza) if says_parked(stanza) => self.rooms.note_parked(home, asking),
             RequestKind::Room(room, stanza) => match self.rooms.account_asked(home, room, stanza, &request.session, context) {
-                Some(account) => home.tell(asking, Verdict::AskAccount(account)),
+                Some(account) => home.tell(asking, HomeReply::AskAccount(account)),
                 None => self.rooms.ask_room(home, &mut self.accounts, ToRoom { room, stanza, found }, asking, context),
             },
             RequestKind::Unread(asked) => self.rooms.count_unread(home, asked, asking, context),
@@ -102,7 +102,7 @@ impl Parts {
             },
             RequestKind::RemoteSessions(after) => home.tell(
                 asking,
-                Verdict::RemoteSessions(Box::new(home.shard.remote_page(&context.service.domains, after.as_ref()))),
+                HomeReply::RemoteSessions(Box::new(home.shard.remote_page(&context.service.domains, after.as_ref()))),
             ),
             RequestKind::Events(query) => home.ask_feed(*query, asking),
             RequestKind::BackendSettings => home.tell_backend_settings(asking),
@@ -116,7 +116,7 @@ impl Parts {
                 self.accounts.log_reports(home);
 
                 let unconfirmed = self.accounts.unconfirmed(home, Some(&only[..]).filter(|only| !only.is_empty()));
-                home.tell(asking, Verdict::Unconfirmed(unconfirmed));
+                home.tell(asking, HomeReply::Unconfirmed(unconfirmed));
             }
             RequestKind::FastTokens(request) => self.accounts.ask_tokens(home, request, asking, context),
             RequestKind::Resume(resume) => self.sessions.resume(home, &mut self.rooms, *resume, asking),
@@ -124,18 +124,18 @@ impl Parts {
                 self.accounts.log_reports(home);
                 self.sessions.edge_ends(home, asking);
             }
-            RequestKind::Unreadable => home.tell(asking, Verdict::Unreadable),
-            RequestKind::RoomPage(query) => home.tell(asking, Verdict::RoomPage(home.shard.room_page(query))),
+            RequestKind::Unreadable => home.tell(asking, HomeReply::Unreadable),
+            RequestKind::RoomPage(query) => home.tell(asking, HomeReply::RoomPage(home.shard.room_page(query))),
             RequestKind::DescribeRooms(one) => {
-                home.tell(asking, Verdict::Rooms(home.shard.room_lines_at(one.as_ref(), context.now)))
+                home.tell(asking, HomeReply::Rooms(home.shard.room_lines_at(one.as_ref(), context.now)))
             }
             RequestKind::DescribeRoomPage(which) => {
-                home.tell(asking, Verdict::Rooms(home.shard.room_line_page(which, context.now)))
+                home.tell(asking, HomeReply::Rooms(home.shard.room_line_page(which, context.now)))
             }
             RequestKind::Search(search) => {
-                home.tell(asking, Verdict::Found(home.shard.found(search, context.now, &context.service.clock_gaps)))
+                home.tell(asking, HomeReply::Found(home.shard.found(search, context.now, &context.service.clock_gaps)))
             }
-            RequestKind::Sessions(which) => home.tell(asking, Verdict::Sessions(home.shard.bound(which))),
+            RequestKind::Sessions(which) => home.tell(asking, HomeReply::Sessions(home.shard.bound(which))),
             RequestKind::EndSessions(sessions) => self.sessions.end_sessions(home, &mut self.accounts, sessions, asking),
         }
     }

@@ -7,7 +7,7 @@ use super::answers::Asking;
 use super::barrier::Unlogged;
 use super::context::HomeContext;
 use super::{Home, Job};
-use crate::delivery::answer::{Answer, Verdict};
+use crate::delivery::answer::{Answer, HomeReply};
 use crate::feed::{self, FeedQuery, FeedStart, ShardCursor, ShardPage};
 
 /// The maximum number of open reads. Readers retry after a timeout, so a hung disk would otherwise collect reads without end.
@@ -28,7 +28,7 @@ pub struct FeedRead {
 impl HomeContext<'_> {
     pub fn ask_feed(&mut self, query: FeedQuery, asking: Asking<'_>) {
         if self.shared.feed_reads >= READS_MAX {
-            return self.tell(asking, Verdict::Declined);
+            return self.tell(asking, HomeReply::Declined);
         }
 
         let Asking { request, at } = asking;
@@ -65,7 +65,7 @@ impl HomeContext<'_> {
             page.erase_ended(self.shard);
         }
 
-        let verdict = page.map(Box::new).map_or(Verdict::Declined, Verdict::Events);
+        let verdict = page.map(Box::new).map_or(HomeReply::Declined, HomeReply::Events);
         let answer = Answer { session: read.session, number: read.number, verdict };
         self.send_now(Unlogged { answers: vec![(answer, read.at)], ..Unlogged::default() });
     }

@@ -14,7 +14,7 @@ use conclave_xmpp::Timestamp;
 
 use super::fetch::NotResumed;
 use super::{SessionSnapshot, SnapshotHeader};
-use crate::delivery::answer::Verdict;
+use crate::delivery::answer::HomeReply;
 use crate::delivery::request::Resume;
 use crate::planted::{self, Bug};
 
@@ -106,11 +106,11 @@ impl MoveDriver {
     }
 
     /// Handles the verdicts on all requests of an `Ask`. A verdict is `None` if the outcome is unknown.
-    pub fn answered(&mut self, verdicts: impl IntoIterator<Item = Option<Verdict>>) {
+    pub fn answered(&mut self, verdicts: impl IntoIterator<Item = Option<HomeReply>>) {
         for verdict in verdicts {
             match verdict {
-                Some(Verdict::CaughtUp { .. }) => {}
-                Some(Verdict::Missed) => self.has_gap = true,
+                Some(HomeReply::CaughtUp { .. }) => {}
+                Some(HomeReply::Missed) => self.has_gap = true,
                 _ => return self.abort(),
             }
         }

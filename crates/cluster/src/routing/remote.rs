@@ -71,7 +71,7 @@ mod tests {
 
     use conclave_muc::Service;
     use conclave_xmpp::Timestamp;
-    use conclave_xmpp::upload::UploadTerms;
+    use conclave_xmpp::upload::UploadSettings;
 
     use super::*;
 
@@ -81,7 +81,7 @@ mod tests {
         let request = RemoteStanza::from_text(request).unwrap();
 
         for (url, expected) in [(Some("https://h/files"), "Home(far)"), (None, "does not serve upload.h")] {
-            let uploads = UploadTerms { url: url.map(str::to_owned), ..UploadTerms::default() };
+            let uploads = UploadSettings { url: url.map(str::to_owned), ..UploadSettings::default() };
             let service = Arc::new(Service { uploads, ..Service::default() });
             let context = RoutingContext {
                 domain: &BareJid::from_stored("h"),

@@ -8,7 +8,7 @@ use conclave_muc::{ClockGaps, Room, RoomPage, RoomQuery};
 use conclave_xmpp::{BareJid, FullJid, Jid, Nick, Timestamp};
 
 use super::Shard;
-use crate::delivery::answer::{BoundAt, FoundRoom, RoomLine};
+use crate::delivery::answer::{BoundAt, FoundRoom, ShardRoomRow};
 use crate::delivery::request::{Search, WhichSessions};
 use crate::delivery::room_list::WhichRooms;
 
@@ -27,7 +27,7 @@ impl Shard {
 
     /// One room, or all rooms, as administrators see them at the time `now`. The time matters because a locked room unlocks after
     /// a timeout, and no log entry records that.
-    pub fn room_lines_at(&self, one: Option<&BareJid>, now: Timestamp) -> Vec<RoomLine> {
+    pub fn room_lines_at(&self, one: Option<&BareJid>, now: Timestamp) -> Vec<ShardRoomRow> {
         let line = |room| room_line(room, now.max(self.time));
         match one {
             Some(jid) => self.rooms.get(jid).map(line).into_iter().collect(),
@@ -36,7 +36,7 @@ impl Shard {
     }
 
     /// Like [`Shard::room_lines_at`] for one page, sorted by JID.
-    pub fn room_line_page(&self, which: &WhichRooms, now: Timestamp) -> Vec<RoomLine> {
+    pub fn room_line_page(&self, which: &WhichRooms, now: Timestamp) -> Vec<ShardRoomRow> {
         let rooms = self.rooms.range::<str, _>((Bound::Excluded(which.after.as_str()), Bound::Unbounded));
         let wanted = rooms.filter(|(_, room)| which.messages_since.is_none_or(|since| room.may_have_messages_since(since)));
         wanted.take(which.max as usize).map(|(_, room)| room_line(room, now.max(self.time))).collect()
@@ -78,9 +78,9 @@ impl Shard {
     }
 }
 
-fn room_line(room: &Room, now: Timestamp) -> RoomLine {
+fn room_line(room: &Room, now: Timestamp) -> ShardRoomRow {
     let line = room.summary(now);
-    RoomLine {
+    ShardRoomRow {
         jid: room.jid().to_string(),
         occupants: room.occupant_count() as u64,
         detached: room.detached().count() as u64,

@@ -9,7 +9,7 @@ use conclave_meta::Undecodable;
 use conclave_muc::effect::GroupchatMessage;
 use conclave_muc::versions::Versions;
 use conclave_muc::{
-    Affiliate, Hat, JoinRequests, LazyQueue, Moderated, Numbered, Occupant, PostId, Recent, RecentLine, Remembered, Room,
+    Affiliate, Hat, JoinRequests, LazyQueue, Moderated, Numbered, Occupant, PostId, Recent, RecentMessage, Remembered, Room,
     RoomState, SlowedSender, Subject, VCard,
 };
 use conclave_xmpp::{BareJid, Timestamp};
@@ -375,7 +375,7 @@ struct Parts<'a> {
     join_requests: JoinRequests,
     speakers: Recent<SlowedSender>,
     post_ids: Recent<PostId>,
-    remote_lines: Recent<RecentLine>,
+    remote_lines: Recent<RecentMessage>,
 }
 
 impl<'a> Parts<'a> {

@@ -8,9 +8,9 @@ use conclave_meta::Undecodable;
 use conclave_xmpp::{BareJid, Timestamp};
 
 use super::Decoded;
-use crate::delivery::answer::Verdict;
+use crate::delivery::answer::HomeReply;
 use crate::delivery::request::RequestKind;
-use crate::delivery::trash::{TrashedFileLine, WantedFiles};
+use crate::delivery::trash::{TrashedFileRow, WantedFiles};
 use v1::{self as proto, Nothing, record::Stage, request::Action};
 
 /// The code of the files that import `file_records.proto` uses this name.
@@ -55,8 +55,8 @@ pub(super) fn encode_answer(record: Option<&FileRecord>) -> proto::Answer {
     proto::Answer { record: record.map(encode_record) }
 }
 
-pub(super) fn decode_answer(answer: proto::Answer) -> Verdict {
-    answer.record.map(|record| decode_record(record).map(Box::new)).transpose().map_or(Verdict::Unreadable, Verdict::File)
+pub(super) fn decode_answer(answer: proto::Answer) -> HomeReply {
+    answer.record.map(|record| decode_record(record).map(Box::new)).transpose().map_or(HomeReply::Unreadable, HomeReply::File)
 }
 
 pub(super) fn encode_link(FileLink { file, message, change }: &FileLink) -> proto::Link {
@@ -85,8 +85,8 @@ pub(super) fn decode_wanted(proto::Wanted { epoch, entry, name }: proto::Wanted)
     RequestKind::TrashedFiles(WantedFiles { first: (epoch, entry), name })
 }
 
-pub(super) fn encode_lines(lines: &[TrashedFileLine]) -> proto::Lines {
-    let encode = |line: &TrashedFileLine| proto::Line {
+pub(super) fn encode_lines(lines: &[TrashedFileRow]) -> proto::Lines {
+    let encode = |line: &TrashedFileRow| proto::Line {
         id: line.id.0.into(),
         record: Some(encode_record(&line.record)),
         left_ms: line.left_ms,
@@ -94,10 +94,10 @@ pub(super) fn encode_lines(lines: &[TrashedFileLine]) -> proto::Lines {
     proto::Lines { lines: lines.iter().map(encode).collect() }
 }
 
-pub(super) fn decode_lines(lines: proto::Lines) -> Decoded<Vec<TrashedFileLine>> {
+pub(super) fn decode_lines(lines: proto::Lines) -> Decoded<Vec<TrashedFileRow>> {
     let decode = |proto::Line { id, record, left_ms }| {
         let record = decode_record(record.ok_or_else(|| Undecodable::lacks("the record of a file"))?)?;
-        Ok(TrashedFileLine { id: decode_id(&id)?, record, left_ms })
+        Ok(TrashedFileRow { id: decode_id(&id)?, record, left_ms })
     };
     lines.lines.into_iter().map(decode).collect()
 }

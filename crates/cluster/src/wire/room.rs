@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use conclave_meta::Undecodable;
-use conclave_muc::change::{InviteToken, Invited, RemoteLine};
+use conclave_muc::change::{InviteToken, Invited, RemoteMessage};
 use conclave_muc::effect::GroupchatMessage as Said;
 use conclave_muc::import_export::ImportMark;
 use conclave_muc::trimming::{PartEnds, Trimming};
@@ -12,7 +12,7 @@ use conclave_muc::versions::{
 };
 use conclave_muc::{
     Actor, Affiliate, Affiliation, ClockTime, Expiry, Granted, Hat, JoinRequest, KeptArchive, Moderated, Muted, Occupant, PostId,
-    RecentLine, Role, RoomState, RoomTombstone, Seat, SlowedSender, Subject, VCard,
+    RecentMessage, Role, RoomState, RoomTombstone, Seat, SlowedSender, Subject, VCard,
 };
 use conclave_xmpp::{Attachment, BareJid, Fragment, Nick, Session, Timestamp};
 use prost::Message;
@@ -119,13 +119,13 @@ pub(crate) fn decode_post_id(bytes: &[u8]) -> Decoded<PostId> {
     Ok(PostId { hash: id.hash.into(), stanza_id: id.stanza_id.into(), until: ClockTime(id.until_ms) })
 }
 
-pub(crate) fn encode_recent_line(RecentLine { line, time }: &RecentLine) -> Vec<u8> {
+pub(crate) fn encode_recent_line(RecentMessage { line, time }: &RecentMessage) -> Vec<u8> {
     proto::RecentLine { digest: line.digest.to_string(), stream: line.stream, time_ms: time.0 }.encode_to_vec()
 }
 
-pub(crate) fn decode_recent_line(bytes: &[u8]) -> Decoded<RecentLine> {
+pub(crate) fn decode_recent_line(bytes: &[u8]) -> Decoded<RecentMessage> {
     let proto::RecentLine { digest, stream, time_ms } = Message::decode(bytes).map_err(Undecodable::garbled)?;
-    Ok(RecentLine { line: RemoteLine { digest: digest.into(), stream }, time: Timestamp(time_ms) })
+    Ok(RecentMessage { line: RemoteMessage { digest: digest.into(), stream }, time: Timestamp(time_ms) })
 }
 
 pub(crate) fn encode_speaker(speaker: &SlowedSender) -> Vec<u8> {

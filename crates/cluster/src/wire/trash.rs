@@ -5,7 +5,7 @@ use conclave_muc::ClockTime;
 use conclave_xmpp::{BareJid, Timestamp};
 use prost::Message;
 
-use crate::delivery::trash::{TrashAnswer, TrashLine, TrashOutcome, TrashRequest};
+use crate::delivery::trash::{TrashAnswer, TrashedRoomRow, TrashOutcome, TrashRequest};
 use crate::shard::trash::{EndCause, RoomEnd};
 use crate::wire::Decoded;
 use proto::request::Ask;
@@ -82,7 +82,7 @@ pub(crate) fn encode_answer(answer: &TrashAnswer) -> Vec<u8> {
         TrashOutcome::AddressTaken => proto::Outcome::AddressTaken,
         TrashOutcome::Busy => proto::Outcome::Busy,
     };
-    let line = |line: &TrashLine| proto::Line {
+    let line = |line: &TrashedRoomRow| proto::Line {
         id: line.id,
         room: line.room.to_string(),
         end: Some(wire_end(&line.end)),
@@ -104,7 +104,7 @@ pub(crate) fn decode_answer(bytes: &[u8]) -> Decoded<TrashAnswer> {
     };
     let line = |proto::Line { id, room, end, archive, left_ms }| {
         let end = read_end(Option::ok_or_else(end, || Undecodable::lacks("the end of a room in the trash"))?)?;
-        Ok(TrashLine { id, room: BareJid::from_stored(&room), end, archive, left_ms })
+        Ok(TrashedRoomRow { id, room: BareJid::from_stored(&room), end, archive, left_ms })
     };
 
     Ok(TrashAnswer { outcome, lines: lines.into_iter().map(line).collect::<Decoded<_>>()?, has_more, rooms })

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use conclave_accounts::features::import::ImportRequest;
 use conclave_accounts::{AccountStep, DataChange};
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::unsaved::{BUSY_TEXT, COMMAND_ID, IMPORT_ID, UnsavedWrites};
 use conclave_muc::service_request::ServiceRequest;
@@ -131,8 +131,8 @@ fn the_import_of_an_account_is_busy_only_at_a_probe_that_can_wait() {
         bench.put("ann", RequestKind::Import(Box::new(ImportRequest { can_wait, ..plain.clone() })));
         bench.last_frame.answers[0].verdict.clone()
     };
-    assert_eq!(probe(&mut bench, true), Verdict::Busy);
-    assert_eq!(probe(&mut bench, false), Verdict::Done);
+    assert_eq!(probe(&mut bench, true), HomeReply::Busy);
+    assert_eq!(probe(&mut bench, false), HomeReply::Done);
 
     let vcard = DataChange::VCard(Some(Fragment::standalone(&Element::new("vCard", ns::VCARD))));
     let steps = Some(vec![AccountStep::Data(account, vcard)]);
@@ -142,5 +142,5 @@ fn the_import_of_an_account_is_busy_only_at_a_probe_that_can_wait() {
 
     bench.commit_all();
     bench.replica.release_writes(bench.index);
-    assert_eq!(probe(&mut bench, true), Verdict::Done);
+    assert_eq!(probe(&mut bench, true), HomeReply::Done);
 }

@@ -2,7 +2,7 @@
 
 use conclave_cluster::EncodedFrame;
 use conclave_cluster::delivery::SharedFrame;
-use conclave_cluster::delivery::answer::{Answer, Verdict};
+use conclave_cluster::delivery::answer::{Answer, HomeReply};
 use conclave_cluster::delivery::request::{HitsRequest, Request, RequestKind, Resume, Search, WhichSessions};
 use conclave_cluster::delivery::room_list::WhichRooms;
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
@@ -123,7 +123,7 @@ fn public_rooms_are_read_as_the_home_told_them() {
     };
     let room = Listing { jid: bare("a@c"), name: "A".into(), details: Some(details) };
     let page = RoomPage { rooms: vec![room.into()], index: 3, count: 8 };
-    for verdict in [Verdict::RoomPage(page), Verdict::Hits("<message/><iq/>".into())] {
+    for verdict in [HomeReply::RoomPage(page), HomeReply::Hits("<message/><iq/>".into())] {
         let answers = vec![Answer { session: 7, number: 1, verdict }];
         let frame = EncodedFrame { answers, ..EncodedFrame::default() };
         let said = ToEdge::Frame { previous: 0, frame: SharedFrame::new(frame) };

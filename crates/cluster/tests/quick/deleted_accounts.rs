@@ -2,7 +2,7 @@
 
 use crate::bench::{Bench, HERE, join, open, say, session};
 use conclave_accounts::SessionRequest;
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::{Request, RequestKind, UnreadRequest};
 use conclave_meta::{Deletion, OpenDeletions};
 use conclave_muc::steps;
@@ -119,7 +119,7 @@ fn a_session_of_a_deleted_account_gets_no_unread_count() {
 
         let answer = bench.last_frame.answers.pop().unwrap();
         assert_eq!(answer.number, number);
-        matches!(answer.verdict, Verdict::AccountReply(_))
+        matches!(answer.verdict, HomeReply::AccountReply(_))
     };
 
     let mut bench = Bench::new();

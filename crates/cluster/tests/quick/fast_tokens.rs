@@ -2,7 +2,7 @@
 
 use conclave_accounts::fast::{Evidence, TokenLogin, TokenOutcome, TokenRequest, TokenSlots};
 use conclave_accounts::{Account, Source};
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_xmpp::sasl::{Claim, Decoy, Denial, Exchange, Mechanism, SaslStep, TokenBinding};
 use conclave_xmpp::stream::TokenWish;
@@ -51,7 +51,7 @@ impl Story {
         self.bench.run(|replica, out| replica.tick(self.now, Timestamp(0), out));
     }
 
-    fn ask(&mut self, change: Option<(u64, TokenSlots)>) -> Verdict {
+    fn ask(&mut self, change: Option<(u64, TokenSlots)>) -> HomeReply {
         let request = TokenRequest { account: ann(), generation: self.account.generation, agent: (*self.agent).into(), change };
         self.bench.last_frame = Default::default();
         self.bench.put("node", RequestKind::FastTokens(Box::new(request)));
@@ -62,7 +62,7 @@ impl Story {
 
     /// Decides a login, and stores nothing. Also returns the version that it has read.
     fn decide(&mut self, by: By, requests: bool, invalidates: bool) -> Option<(u64, TokenOutcome)> {
-        let Verdict::FastTokens(stored, now) = self.ask(None) else { panic!() };
+        let HomeReply::FastTokens(stored, now) = self.ask(None) else { panic!() };
         let prove = |token: &str| {
             let message = [&b"ann\0"[..], &keyed_hash(token.as_bytes().try_into().unwrap(), "Initiator")].concat();
             let mut exchange = Exchange::new(Mechanism::HashedToken(self.binding), "h", Default::default(), String::new());
@@ -84,7 +84,7 @@ impl Story {
     }
 
     fn store(&mut self, (version, outcome): &(u64, TokenOutcome)) -> bool {
-        outcome.slots.is_none_or(|slots| self.ask(Some((*version, slots))) == Verdict::Done)
+        outcome.slots.is_none_or(|slots| self.ask(Some((*version, slots))) == HomeReply::Done)
     }
 
     /// A login that must succeed. Returns the new token.
@@ -215,7 +215,7 @@ fn a_full_disk_takes_no_new_client_and_a_deleted_account_no_token() {
 fn a_node_that_is_behind_in_meta_does_not_call_a_new_token_bad() {
     let mut story = Story::new(Source::Password);
     story.issue();
-    let Verdict::FastTokens(stored, now) = story.ask(None) else { panic!() };
+    let HomeReply::FastTokens(stored, now) = story.ask(None) else { panic!() };
     let denials = [(8, now), (9, now), (8, now + HOUR)].map(|(applied, now)| stored.denial(applied, now));
     assert_eq!(denials, [Denial::TryLater, Denial::Refused, Denial::Refused]);
 }

@@ -7,7 +7,7 @@ mod retractions;
 mod settings;
 
 use conclave_cluster::delivery::SharedFrame;
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::feed::{
     FeedContent, FeedItem, FeedQuery, FeedStart, PAGE_BYTES_MAX, PAGE_EVENTS_MAX, ShardCursor, ShardPage,
@@ -32,7 +32,7 @@ pub fn room_with_events(kinds: &str) -> Bench {
 }
 
 /// Asks the home, and checks that the request and the answer survive the wire.
-pub fn verdict(bench: &mut Bench, kind: RequestKind) -> Verdict {
+pub fn verdict(bench: &mut Bench, kind: RequestKind) -> HomeReply {
     let asked = ToHome::Request(Box::new(request("reader", 1, kind.clone())));
     assert_eq!(ToHome::decode(&asked.encode()).unwrap(), asked);
 
@@ -48,7 +48,7 @@ fn query(start: FeedStart) -> FeedQuery {
 
 fn page(bench: &mut Bench, query: FeedQuery) -> ShardPage {
     match verdict(bench, RequestKind::Events(query)) {
-        Verdict::Events(page) => *page,
+        HomeReply::Events(page) => *page,
         other => panic!("{other:?} is no page"),
     }
 }

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use conclave_accounts::files::{CopyFate, FileAction, FileContent, FileId, FileRecord, FileRecords, FileStage, SLOT_MS};
 use conclave_cluster::Shard;
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::frame::Direct;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::erasure::UndoWindow;
 use conclave_meta::Limit;
 use conclave_muc::{ClockGaps, ClockTime};
-use conclave_xmpp::upload::UploadTerms;
+use conclave_xmpp::upload::UploadSettings;
 use conclave_xmpp::{Stanza, Timestamp, keyed_hash};
 
 use crate::bench::{Bench, checkpoint, finds, session};
@@ -27,7 +27,7 @@ impl Bench {
     fn with_uploads() -> Bench {
         let (mut bench, url) = (Bench::new(), Some("https://h/files".to_owned()));
         Arc::make_mut(&mut bench.context.service).uploads =
-            UploadTerms { url, key: [7; 32], file_bytes_max: 100, account_bytes_max: 150, account_files_max: 3, days: 0 };
+            UploadSettings { url, key: [7; 32], file_bytes_max: 100, account_bytes_max: 150, account_files_max: 3, days: 0 };
         bench
     }
 
@@ -57,7 +57,7 @@ impl Bench {
         self.put("node", RequestKind::File(id, action));
         assert_eq!(self.last_frame.answers[0].number == self.number, self.log.is_empty(), "the answer waits for the commit");
         self.commit_all();
-        let Verdict::File(record) = self.last_frame.answers[0].verdict.clone() else { panic!("{:?}", self.last_frame) };
+        let HomeReply::File(record) = self.last_frame.answers[0].verdict.clone() else { panic!("{:?}", self.last_frame) };
         record.map(|record| *record)
     }
 

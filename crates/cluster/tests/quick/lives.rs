@@ -2,7 +2,7 @@
 //! the room, and no session without one does.
 
 use conclave_accounts::SessionRequest;
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::{Request, RequestKind, Resume};
 use conclave_cluster::delivery::{EncodedFrame, RoomEvent, Views};
 use conclave_cluster::edge::Edge;
@@ -118,7 +118,7 @@ fn an_edge_that_ends_is_answered_when_its_seats_are_detached_and_not_before() {
             HomeOutput::Frame(frame) => Some(&frame.answers),
             _ => None,
         });
-        answers.flatten().any(|answer| answer.session == ends.session.id && answer.verdict == Verdict::Done)
+        answers.flatten().any(|answer| answer.session == ends.session.id && answer.verdict == HomeReply::Done)
     };
     let mut out = Vec::new();
     bench.replica.request(FIRST, &ends, &bench.context, &mut out);

@@ -1,7 +1,7 @@
 //! No line of a remote room passes one that has timed out at the edge, or that the gateway has refused.
 
 use conclave_accounts::RemoteStanza;
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::PATIENCE_MS;
 use conclave_cluster::edge::driver::EdgeDriver;
@@ -48,7 +48,7 @@ fn one_report_covers_the_lines_that_are_refused_until_its_answer() {
     let far = BareJid::from_stored("far");
     let mut gaps = Gaps::default();
     let is_refusal = |report: &Report| matches!(report.request(0), RequestKind::Gap(gap) if gap.is_refusal);
-    let complete = Verdict::Notified { count: 0, is_complete: true };
+    let complete = HomeReply::Notified { count: 0, is_complete: true };
 
     let of_stream = gaps.note(Some(&far), 3..4, 0).remove(0);
     gaps.note_refusal(&far, 3, 0);

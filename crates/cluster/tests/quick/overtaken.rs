@@ -3,7 +3,7 @@
 
 use conclave_accounts::SessionRequest;
 use conclave_cluster::delivery::EncodedFrame;
-use conclave_cluster::delivery::answer::{Answer, Verdict};
+use conclave_cluster::delivery::answer::{Answer, HomeReply};
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::{Edge, EdgeOutput};
 use conclave_cluster::wire::delivery::Subscribe;
@@ -110,7 +110,7 @@ fn an_edge_does_not_ask_again_what_was_asked_before_the_session_left() {
         edge.ask(request.clone(), 0, &mut out);
     }
     edge.subscribed(Some(1), 0, false, 1, &mut out);
-    let answer = Answer { session: leaving.session.id, number: leaving.number, verdict: Verdict::Done };
+    let answer = Answer { session: leaving.session.id, number: leaving.number, verdict: HomeReply::Done };
     let answered = EncodedFrame { answers: vec![answer], ..EncodedFrame::default() };
     out.clear();
     edge.deliver(0, &answered, &nobody(), &mut out).unwrap();

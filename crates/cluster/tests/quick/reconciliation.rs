@@ -5,7 +5,7 @@ mod revisions;
 mod rooms;
 
 use conclave_accounts::SessionRequest;
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::delivery::teams::{TeamProgress, TeamQuery};
 use conclave_cluster::home::Directory;
@@ -139,7 +139,7 @@ impl Site {
         let accounts = accounts.iter().copied().map(jid).collect();
         let query = TeamQuery { team: Some(STAFF), rooms: vec![self.bench.room.clone()], accounts };
         match verdict(&mut self.bench, RequestKind::Teams(Box::new(query))) {
-            Verdict::Teams(progress) => *progress,
+            HomeReply::Teams(progress) => *progress,
             other => panic!("{other:?} is no progress"),
         }
     }

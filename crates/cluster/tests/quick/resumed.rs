@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use conclave_accounts::SessionRequest;
 use conclave_cluster::delivery::EncodedFrame;
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::{Request, RequestKind, Resume, WhichSessions};
 use conclave_cluster::edge::Edge;
 use conclave_cluster::home::{HomeOutput, Notice};
@@ -312,5 +312,5 @@ fn of_two_nodes_that_resume_a_session_at_once_the_later_one_is_told_so() {
     bench.replica.committed(bench.index + 1, &bench.log[0], 0, &mut out).unwrap();
     let frames = out.iter().filter_map(|output| if let HomeOutput::Frame(frame) = output { Some(frame) } else { None });
     let verdicts: Vec<_> = frames.flat_map(|frame| &frame.answers).map(|answer| &answer.verdict).collect();
-    assert!(matches!(verdicts[..], [Verdict::CaughtUp { .. }, Verdict::Moved]), "{verdicts:?}");
+    assert!(matches!(verdicts[..], [HomeReply::CaughtUp { .. }, HomeReply::Moved]), "{verdicts:?}");
 }

@@ -359,7 +359,7 @@ pub fn trims() -> Vec<Change> {
         Change::Trim(Trimming::default().into()),
         Change::Trim(Trimming { erased: Oldest { archive: 5, older: 4, history: 6 }, waiting, messages_max: 7 }.into()),
         Change::ImportDates([None, Some(Timestamp(8))].map(|since| MembershipDate { jid: bare("a@h"), since }).into()),
-        Change::Message(Said { remote: Some(RemoteLine { digest: "d".into(), stream: 9 }), ..said(true) }),
+        Change::Message(Said { remote: Some(RemoteMessage { digest: "d".into(), stream: 9 }), ..said(true) }),
     ]
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::bench;
 use crate::bench::{Bench, HERE, join, session};
 use conclave_accounts::AccountIq;
-use conclave_cluster::delivery::answer::{Answer, Verdict};
+use conclave_cluster::delivery::answer::{Answer, HomeReply};
 use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::delivery::{EncodedFrame, SharedFrame};
 use conclave_cluster::home::HomeOutput;
@@ -43,7 +43,7 @@ fn set(bench: &mut Bench, who: &str, name: Option<&str>) {
 }
 
 /// The verdict on a request that must not be logged. Both must survive the wire.
-fn verdict(bench: &mut Bench, who: &str, number: u64, kind: RequestKind) -> Verdict {
+fn verdict(bench: &mut Bench, who: &str, number: u64, kind: RequestKind) -> HomeReply {
     let request = Request { session: session(who), generation: 0, login_version: 0, stream: None, number, floor: number, kind };
     let ToHome::Request(request) = ToHome::decode(&ToHome::Request(Box::new(request)).encode()).unwrap() else { panic!() };
     let mut out = Vec::new();
@@ -71,7 +71,7 @@ fn the_home_replies_from_the_address_that_was_asked() {
         ("bob", "type='set' to='ann@h'", "forbidden", "result"),
     ];
     for (number, (who, attributes, has, lacks)) in (9..).zip(rows) {
-        let Verdict::AccountReply(reply) = verdict(&mut bench, who, number, to_ann(who, attributes, "")) else { panic!() };
+        let HomeReply::AccountReply(reply) = verdict(&mut bench, who, number, to_ann(who, attributes, "")) else { panic!() };
         let reply = String::from_utf8_lossy(&reply.rest);
         assert!(reply.contains(has) && !reply.contains(lacks), "{attributes}: {reply}");
     }
@@ -84,8 +84,8 @@ fn a_full_disk_admits_only_the_removal_of_a_vcard() {
     bench.context.disk_full = true;
     bench.put("ann", to_ann("ann", "type='set'", ""));
     bench.commit_all();
-    assert_eq!(verdict(&mut bench, "ann", 9, to_ann("ann", "type='set'", "<FN>A</FN>")), Verdict::Declined);
-    assert_eq!(verdict(&mut bench, "bob", 1, RequestKind::VCardOf(ann())), Verdict::VCard(None));
+    assert_eq!(verdict(&mut bench, "ann", 9, to_ann("ann", "type='set'", "<FN>A</FN>")), HomeReply::Declined);
+    assert_eq!(verdict(&mut bench, "bob", 1, RequestKind::VCardOf(ann())), HomeReply::VCard(None));
 }
 
 #[test]
@@ -102,8 +102,8 @@ fn checkpoints_and_snapshots_have_the_same_vcards() {
     let records: Vec<_> = bench.replica.shard().freeze().collect();
     bench.replica.restore(Some(bench.index), &records).unwrap();
     bench.begin_again(1);
-    assert_eq!(verdict(&mut bench, "cid", 1, RequestKind::VCardOf(ann())), Verdict::VCard(card("Ann")));
-    assert_eq!(verdict(&mut bench, "cid", 2, RequestKind::VCardOf(session("bob").jid.to_bare())), Verdict::VCard(None));
+    assert_eq!(verdict(&mut bench, "cid", 1, RequestKind::VCardOf(ann())), HomeReply::VCard(card("Ann")));
+    assert_eq!(verdict(&mut bench, "cid", 2, RequestKind::VCardOf(session("bob").jid.to_bare())), HomeReply::VCard(None));
 }
 
 #[test]
@@ -119,8 +119,8 @@ fn neither_a_late_repeat_nor_the_same_vcard_is_logged() {
         kind: setting("ann", Some("new")),
     });
     bench.commit_all();
-    assert_eq!(verdict(&mut bench, "ann", 4, setting("ann", Some("old"))), Verdict::Declined);
-    assert_eq!(verdict(&mut bench, "ann", 6, setting("ann", Some("new"))), Verdict::Done);
+    assert_eq!(verdict(&mut bench, "ann", 4, setting("ann", Some("old"))), HomeReply::Declined);
+    assert_eq!(verdict(&mut bench, "ann", 6, setting("ann", Some("new"))), HomeReply::Done);
 }
 
 #[test]
@@ -131,8 +131,8 @@ fn a_deleted_account_loses_its_vcard_before_its_name_is_free() {
     bench.replica.tick(1000, Timestamp(2_000_000), &mut out);
     assert!(bench.sort(out).is_empty());
     assert_eq!(bench.commit_all(), ["cleared: ann@h"]);
-    assert_eq!(verdict(&mut bench, "ann", 10, to_ann("ann", "type='set'", "<FN>Back</FN>")), Verdict::Declined);
-    assert_eq!(verdict(&mut bench, "bob", 1, RequestKind::VCardOf(ann())), Verdict::VCard(None));
+    assert_eq!(verdict(&mut bench, "ann", 10, to_ann("ann", "type='set'", "<FN>Back</FN>")), HomeReply::Declined);
+    assert_eq!(verdict(&mut bench, "bob", 1, RequestKind::VCardOf(ann())), HomeReply::VCard(None));
 }
 
 #[test]
@@ -145,6 +145,6 @@ fn a_room_names_an_account_only_for_a_get_of_an_occupant() {
         bench.commit_all();
         let iq = format!("<iq type='{kind}' id='v' to='r@c/Ann'><vCard xmlns='vcard-temp'/></iq>");
         let kind = RequestKind::Room(bench.room.clone(), Stanza::from_text(iq.as_bytes()).unwrap().into());
-        assert_eq!(verdict(&mut bench, who, 9, kind), if is_named { Verdict::AskAccount(ann()) } else { Verdict::Done });
+        assert_eq!(verdict(&mut bench, who, 9, kind), if is_named { HomeReply::AskAccount(ann()) } else { HomeReply::Done });
     }
 }

@@ -96,7 +96,7 @@ fn what_the_service_says_holds_and_what_is_not_understood_does_not() {
     let mut service = own.clone();
     let changed = [("rooms_max", "7"), ("history_max", "many"), ("occupants_per_room_max", "8"), ("colour", "red")];
     service.extend(changed.map(|(key, value)| (key.to_owned(), value.to_owned())));
-    let (terms, complaints) = ServiceTerms::read(&service, &own);
+    let (terms, complaints) = ParsedServiceSettings::read(&service, &own);
     let Limits { rooms_max, history_max, occupants_per_room_max, .. } = terms.limits;
     assert_eq!((rooms_max, history_max, occupants_per_room_max), (7, 6, 8));
     assert_eq!(complaints, ["`history_max` cannot be \"many\"; it takes a number from 0 to 10000 (messages; 0 for none)"]);

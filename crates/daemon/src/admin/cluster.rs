@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use crate::admin::api::schema::Health;
 pub use conclave_meta::survival::LAG_OF_EMPTY_MIN;
 pub use gray::ScoreFigures;
-pub use moves::{AwaitedMoves, MoveLine};
+pub use moves::{AwaitedMoves, MoveRow};
 pub use replicas::NodeProgress;
 pub use survival::Survival;
 pub use warnings::{day, utc};
@@ -79,11 +79,11 @@ pub struct ClusterStatus {
     pub moves_pending: u32,
     /// Those moves, by shard. A shard can have several, which are then in order.
     #[serde(default)]
-    pub moves: Vec<MoveLine>,
+    pub moves: Vec<MoveRow>,
     /// All nodes, by number.
-    pub nodes: Vec<NodeLine>,
+    pub nodes: Vec<NodeRow>,
     /// Meta first, then the shards by number.
-    pub groups: Vec<GroupLine>,
+    pub groups: Vec<RaftGroupRow>,
     /// When the node answered, in Unix seconds, by its clock.
     #[serde(default)]
     pub time: u64,
@@ -141,7 +141,7 @@ pub enum NodeStands {
 }
 
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
-pub struct NodeLine {
+pub struct NodeRow {
     /// The node number.
     pub node: u32,
     /// `serving`, `invited`, `silent`, `draining`, `drained`, `leaving` or `down`.
@@ -264,7 +264,7 @@ pub struct NodeFigures {
     pub score: Option<ScoreFigures>,
 }
 
-impl NodeLine {
+impl NodeRow {
     pub fn gateway(&self) -> Option<&GatewayStatus> {
         self.figures.as_ref()?.gateway.as_ref()
     }
@@ -287,7 +287,7 @@ impl NodeLine {
 
 /// One Raft group: a shard, or meta.
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug, Default)]
-pub struct GroupLine {
+pub struct RaftGroupRow {
     /// The number of the shard. Null: meta.
     #[schemars(with = "Option<u64>")]
     pub shard: Option<u16>,
@@ -324,7 +324,7 @@ pub struct Behind {
     pub entries: u64,
 }
 
-impl GroupLine {
+impl RaftGroupRow {
     /// Whether `node` has a replica of the group, or is about to get one.
     pub fn has(&self, node: u32) -> bool {
         [&self.voters, &self.learners, &self.incoming].iter().any(|nodes| nodes.contains(&node))

@@ -14,7 +14,7 @@ use futures_util::future::join_all;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::PAUSE_MAX;
-use super::cluster::{ClusterStatus, GroupLine, Membership, MoveLine, NodeFigures, NodeLine, NodeStands, Upgraded};
+use super::cluster::{ClusterStatus, RaftGroupRow, Membership, MoveRow, NodeFigures, NodeRow, NodeStands, Upgraded};
 use super::events::{self, NodeEvent};
 use super::node_states::{self, Gathered, handovers, witness};
 use super::upgrade;
@@ -122,12 +122,12 @@ pub(super) async fn own_view(node: &Node) -> ClusterStatus {
     let nodes = meta.topology().nodes().iter().map(|(number, entry)| {
         let line = node_line(*number, entry, &meta, answered.remove(number));
         // A node that has joined since the question has reported nothing.
-        NodeLine { inventory: entry.runs().then(|| inventories.remove(number).unwrap_or_default()), ..line }
+        NodeRow { inventory: entry.runs().then(|| inventories.remove(number).unwrap_or_default()), ..line }
     });
-    let nodes: Vec<NodeLine> = nodes.collect();
+    let nodes: Vec<NodeRow> = nodes.collect();
 
     plan.moves.sort_by_key(|planned| planned.shard);
-    let moves = plan.moves.iter().map(|planned| MoveLine::of(planned, &nodes)).collect();
+    let moves = plan.moves.iter().map(|planned| MoveRow::of(planned, &nodes)).collect();
 
     let mut line = |shard: Option<u16>, group: Option<Group>, voters: Vec<u32>, home: Option<u32>| {
         let number = shard.map_or(0, |shard| u32::from(shard) + 1);
@@ -139,7 +139,7 @@ pub(super) async fn own_view(node: &Node) -> ClusterStatus {
     let shards = (0..meta.topology().shards()).map(|shard| {
         let placement = meta.topology().placement(shard).cloned().unwrap_or_default();
         let line = line(Some(shard), node.cluster.group(shard), placement.voters, node.hub.home_of(shard));
-        GroupLine { preferred: preferred.get(&shard).copied(), ..with_incoming(line, placement.target, &meta) }
+        RaftGroupRow { preferred: preferred.get(&shard).copied(), ..with_incoming(line, placement.target, &meta) }
     });
 
     let groups = std::iter::once(of_meta).chain(shards).collect();
@@ -177,15 +177,15 @@ async fn inventories(node: &Node) -> BTreeMap<u32, NodeInventory> {
 }
 
 /// The learner of a sole voter counts as incoming until the group has it.
-fn with_incoming(line: GroupLine, mut target: Vec<u32>, meta: &Meta) -> GroupLine {
+fn with_incoming(line: RaftGroupRow, mut target: Vec<u32>, meta: &Meta) -> RaftGroupRow {
     let future = meta.topology().voters_among(&line.voters, &target);
     target.retain(|node| !line.voters.contains(node) && (future.contains(node) || !line.learners.contains(node)));
-    GroupLine { incoming: target, ..line }
+    RaftGroupRow { incoming: target, ..line }
 }
 
 /// Builds a node's row in the cluster status. `answer` is `None` if the node did not respond, and `Some(None)` if it responded
 /// without statistics.
-fn node_line(node: u32, entry: &NodeEntry, meta: &Meta, answer: Option<Option<NodeFigures>>) -> NodeLine {
+fn node_line(node: u32, entry: &NodeEntry, meta: &Meta, answer: Option<Option<NodeFigures>>) -> NodeRow {
     let leaves_gradually = meta.topology().is_leaving(node) && meta.topology().may_serve_again(node);
     let stands = match entry.state {
         NodeState::Invited => NodeStands::Invited,
@@ -201,7 +201,7 @@ fn node_line(node: u32, entry: &NodeEntry, meta: &Meta, answer: Option<Option<No
     };
     let NodeEntry { version, incarnation, peer, clients: clients_at, http, location, .. } = entry.clone();
     let figures = answer.flatten();
-    NodeLine {
+    NodeRow {
         node,
         stands,
         version,
@@ -221,11 +221,11 @@ fn node_line(node: u32, entry: &NodeEntry, meta: &Meta, answer: Option<Option<No
 
 /// Describes a group from the local replica's state. This is the fallback when the leader does not respond. The result names an
 /// unconfirmed leader, and does not show how far the replicas lag.
-fn group_line(shard: Option<u16>, group: Option<&Group>, voters: Vec<u32>, home: Option<u32>) -> GroupLine {
-    let said = GroupLine { shard, leader: home, voters, ..GroupLine::default() };
+fn group_line(shard: Option<u16>, group: Option<&Group>, voters: Vec<u32>, home: Option<u32>) -> RaftGroupRow {
+    let said = RaftGroupRow { shard, leader: home, voters, ..RaftGroupRow::default() };
     // A replica that has not joined its group knows less than meta.
     let Some(status) = group.map(Group::status).filter(|status| !status.voters.is_empty()) else { return said };
-    GroupLine {
+    RaftGroupRow {
         leader: status.leader.and_then(number),
         voters: status.voters.iter().copied().filter_map(number).collect(),
         learners: status.learners.iter().copied().filter_map(number).collect(),

@@ -25,7 +25,7 @@ use conclave_raft::{Group, GroupId, NodeId, RaftNode};
 use rustix::fs::statvfs;
 use tonic::{Code, Request, Response, Status};
 
-use super::cluster::{Behind, GroupLine, NodeFigures, ScoreFigures};
+use super::cluster::{Behind, RaftGroupRow, NodeFigures, ScoreFigures};
 use super::cluster_of_node::own_view;
 use super::operations::undrain;
 use crate::open_rooms;
@@ -125,7 +125,7 @@ impl wire::standing_server::Standing for StandingService {
 /// The states that the nodes of the cluster have reported.
 pub struct Gathered {
     /// The status of each Raft group, by group id. A group is missing if its leader did not answer.
-    pub groups: BTreeMap<u32, GroupLine>,
+    pub groups: BTreeMap<u32, RaftGroupRow>,
     /// The statistics of each node that responded, including this node. The value is `None` for a node that is starting.
     pub nodes: BTreeMap<u32, Option<NodeFigures>>,
 }
@@ -133,7 +133,7 @@ pub struct Gathered {
 /// Collects the statistics of all peers, and the state of each group from its leader.
 pub async fn gather(raft: &RaftNode) -> Gathered {
     let mut nodes: BTreeMap<u32, Option<NodeFigures>> = number(raft.id().0).map(|me| (me, None)).into_iter().collect();
-    let mut groups: BTreeMap<u32, GroupLine> = led(raft).into_iter().filter_map(|group| line(raft.id(), group)).collect();
+    let mut groups: BTreeMap<u32, RaftGroupRow> = led(raft).into_iter().filter_map(|group| line(raft.id(), group)).collect();
     let send = async |channel| StandingClient::new(channel).groups(wire::GroupsRequest {}).await;
     for (node, reply) in call_all(raft, &peer_ids(raft), ANSWER_MAX, send).await {
         let Ok(reply) = reply else { continue };
@@ -347,11 +347,11 @@ fn said(group: &Group) -> wire::Group {
     }
 }
 
-fn line(leader: NodeId, group: wire::Group) -> Option<(u32, GroupLine)> {
+fn line(leader: NodeId, group: wire::Group) -> Option<(u32, RaftGroupRow)> {
     let nodes = |nodes: Vec<u64>| nodes.into_iter().filter_map(number).collect();
     let behind =
         group.behind.into_iter().filter_map(|behind| Some(Behind { node: number(behind.node)?, entries: behind.entries }));
-    let line = GroupLine {
+    let line = RaftGroupRow {
         shard: group.group.checked_sub(1).map(u16::try_from).transpose().ok()?,
         leader: number(leader.0),
         preferred: None,

@@ -25,7 +25,7 @@ pub trait Row: Serialize {
     fn key(&self) -> &str;
 }
 
-/// Implements [`Row`], as in `row!(BanLine.jid in "bans")`.
+/// Implements [`Row`], as in `row!(BanRow.jid in "bans")`.
 macro_rules! row {
     ($row:ident $(.$key:ident)? in $field:literal) => {
         impl $crate::admin::pages::Row for $row {

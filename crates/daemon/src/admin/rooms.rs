@@ -135,7 +135,7 @@ pub struct RoomShown {
 }
 
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct AffiliationLine {
+pub struct AffiliationRow {
     /// Bare JID.
     pub jid: String,
     /// `owner`, `admin`, `member` or `outcast`.
@@ -149,10 +149,10 @@ pub struct AffiliationLine {
     pub until: Option<u64>,
 }
 
-row!(AffiliationLine.jid in "affiliations");
+row!(AffiliationRow.jid in "affiliations");
 
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct OccupantLine {
+pub struct OccupantRow {
     /// The nick in the room.
     pub nick: String,
     /// Bare JID.
@@ -169,11 +169,11 @@ pub struct OccupantLine {
     pub parked: Option<Option<bool>>,
 }
 
-row!(OccupantLine.nick in "occupants");
+row!(OccupantRow.nick in "occupants");
 
 /// An entry of the moderation log: a change of a role or an affiliation.
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
-pub struct ModerationLine {
+pub struct ModerationRow {
     /// Later changes have greater ids.
     pub id: String,
     /// When the change was made, in Unix seconds.
@@ -195,11 +195,11 @@ pub struct ModerationLine {
     pub until: Option<u64>,
 }
 
-row!(ModerationLine.id in "moderations");
+row!(ModerationRow.id in "moderations");
 
 /// A field of a room's form (XEP-0045 §10.2).
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
-pub struct OptionLine {
+pub struct OptionRow {
     /// The field's name without the prefix `muc#roomconfig_`, for example `roomname`.
     pub name: String,
     pub label: String,
@@ -209,18 +209,18 @@ pub struct OptionLine {
 }
 
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct IdleRoomLine {
+pub struct IdleRoomRow {
     /// The room's bare JID.
     pub room: String,
     /// The time of the last activity, accurate to an hour.
     pub used: u64,
 }
 
-row!(IdleRoomLine.room in "rooms");
+row!(IdleRoomRow.room in "rooms");
 
 /// A room that an account has joined or is affiliated with.
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct UserRoomLine {
+pub struct UserRoomRow {
     /// Bare JID.
     pub room: String,
     /// `owner`, `admin`, `member`, `outcast` or `none`.
@@ -230,4 +230,4 @@ pub struct UserRoomLine {
     pub nicks: Vec<String>,
 }
 
-row!(UserRoomLine.room in "rooms");
+row!(UserRoomRow.room in "rooms");

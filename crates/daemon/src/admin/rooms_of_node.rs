@@ -112,7 +112,7 @@ fn older_home(node: &Node, room: &BareJid) -> Option<String> {
     is_older.then(|| format!("node {home}, the home of {room}, runs an older version; retry when all nodes run this version"))
 }
 
-fn room_line(line: answer::RoomLine) -> RoomRow {
-    let answer::RoomLine { jid, occupants, detached, persistent, traits, title } = line;
+fn room_line(line: answer::ShardRoomRow) -> RoomRow {
+    let answer::ShardRoomRow { jid, occupants, detached, persistent, traits, title } = line;
     RoomRow { room: jid, occupants, detached, persistent, traits, title }
 }

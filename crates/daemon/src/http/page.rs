@@ -6,7 +6,7 @@ pub(super) const PAGE: &str = include_str!("page.html");
 /// After a change to the page, a test prints the new hashes.
 pub(super) const POLICY: &str = "default-src 'none'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; \
                       frame-ancestors 'none'; style-src 'sha256-vzrJlGvHNphHOP7CrwSiRckFTRPiaT+y/nDzvsfrdJI='; \
-                      script-src 'sha256-Fc7x9NSyvUZktHhjcmwix+y/+UTmCSHRQ5VHESxwp1I='";
+                      script-src 'sha256-BzA8f6gSwLwNJSC8Z/g/AM3XDBechI1I5NbanxLeR4I='";
 
 #[cfg(test)]
 mod tests {

@@ -22,7 +22,7 @@ use conclave_node::edge::{envelopes, letters};
 use conclave_node::sessions::{edge_task, offline_copies};
 use conclave_node::shards::backend::Asker;
 use conclave_node::shards::delivery::replica_end::DeliveryService;
-use conclave_node::shards::home_settings::HomeTerms;
+use conclave_node::shards::home_settings::NodeHomeSettings;
 use conclave_node::shards::inventory::{Inventories, InventoryServer};
 use conclave_node::shards::letters::Posted;
 use conclave_node::shards::probes::{ProbeServer, Probes};
@@ -258,7 +258,7 @@ const BOUNCES_MAX: usize = 1024;
 
 fn edges(
     settings: &Settings,
-    terms: watch::Receiver<HomeTerms>,
+    terms: watch::Receiver<NodeHomeSettings>,
     cluster: &Cluster,
     (sessions, standby): (Arc<SessionTable>, Standby),
     replicas: Arc<Replicas>,

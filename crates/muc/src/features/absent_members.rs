@@ -6,7 +6,7 @@ use conclave_xmpp::{BareJid, Fragment, StanzaName, StanzaWriter};
 
 use crate::affiliation::Affiliation;
 use crate::change::Change;
-use crate::features::access::AbsenceTerms;
+use crate::features::access::AbsenceSettings;
 use crate::room::{Room, RoomState};
 
 /// A larger room is no private group, and one message would cause too many pushes.
@@ -51,7 +51,7 @@ impl Room {
     }
 
     /// The members that get activity notices: those who could read the talk in the archive, without a seat.
-    pub fn members_to_notify(&self, terms: AbsenceTerms) -> Vec<&BareJid> {
+    pub fn members_to_notify(&self, terms: AbsenceSettings) -> Vec<&BareJid> {
         let Some(existing) = self.private_group().filter(|existing| existing.config.archiving) else { return Vec::new() };
         self.members_to_wake().filter(|member| terms.lets_read(existing, member)).collect()
     }

@@ -27,14 +27,14 @@ pub(crate) enum Viewer {
 
 /// What decides, beside the room's state, whether a member without a seat may read.
 #[derive(Clone, Copy)]
-pub struct AbsenceTerms<'a> {
+pub struct AbsenceSettings<'a> {
     /// The groups to which the room is attached.
     pub teams: &'a dyn RoomTeams,
     /// Whether a backend decides the room's joins.
     pub guards_joins: bool,
 }
 
-impl AbsenceTerms<'_> {
+impl AbsenceSettings<'_> {
     /// Whether the room may send `member` something that it has not asked for.
     pub(crate) fn lets_read(self, existing: &RoomState, member: &BareJid) -> bool {
         check(existing, Viewer::absent(existing, member, self)).is_ok()
@@ -42,7 +42,7 @@ impl AbsenceTerms<'_> {
 }
 
 impl Viewer {
-    fn absent(existing: &RoomState, member: &BareJid, terms: AbsenceTerms) -> Viewer {
+    fn absent(existing: &RoomState, member: &BareJid, terms: AbsenceSettings) -> Viewer {
         let is_of_team = existing.affiliates.get(member).is_some_and(|affiliate| affiliate.is_of_team);
         if terms.guards_joins {
             Viewer::Unapproved

@@ -12,7 +12,7 @@ use crate::affiliation::{Affiliate, Affiliation};
 use crate::change::{Change, Retraction, Said};
 use crate::config::{ConfigField, show_boolean};
 use crate::effect::{GroupchatMessage, View, What};
-use crate::features::access::AbsenceTerms;
+use crate::features::access::AbsenceSettings;
 use crate::features::retraction;
 use crate::letter::{LETTERS_MAX, Letter};
 use crate::room::{Room, RoomState};
@@ -32,13 +32,13 @@ pub(crate) const FIELD: ConfigField = ConfigField {
 impl Room {
     /// Builds a copy of `message` for each absent member that it mentions (XEP-0372). Call this after applying the message,
     /// because the copies include its stanza id.
-    pub fn copies_for_mentioned(&self, message: &Arc<GroupchatMessage>, terms: AbsenceTerms) -> Vec<Letter> {
+    pub fn copies_for_mentioned(&self, message: &Arc<GroupchatMessage>, terms: AbsenceSettings) -> Vec<Letter> {
         let Some(existing) = self.existing.as_deref() else { return Vec::new() };
         self.copies(message, receivers(self.jid(), existing, &message.content, Members::Absent), terms)
     }
 
     /// If `change` is a retraction, copies its `message` for the members that the retracted message has mentioned.
-    pub fn copies_of_retraction(&self, change: &Change, message: &Arc<GroupchatMessage>, terms: AbsenceTerms) -> Vec<Letter> {
+    pub fn copies_of_retraction(&self, change: &Change, message: &Arc<GroupchatMessage>, terms: AbsenceSettings) -> Vec<Letter> {
         let (Change::Message(Said { revisions, .. }) | Change::Retract(Retraction { revisions, .. })) = change else {
             return Vec::new();
         };
@@ -53,7 +53,7 @@ impl Room {
     }
 
     /// The same for a purge in a room of the trash, which sends no message of its own.
-    pub fn copies_of_purge(&self, change: &Change, now: Timestamp, terms: AbsenceTerms) -> Vec<Letter> {
+    pub fn copies_of_purge(&self, change: &Change, now: Timestamp, terms: AbsenceSettings) -> Vec<Letter> {
         let Change::Retract(retraction) = change else { return Vec::new() };
         let notice = GroupchatMessage {
             room: self.jid().clone(),
@@ -77,7 +77,7 @@ impl Room {
         moderation.revisions.iter().all(|revision| revision.occupant_id.as_ref() != moderator)
     }
 
-    fn copies(&self, message: &Arc<GroupchatMessage>, mut members: Vec<BareJid>, terms: AbsenceTerms) -> Vec<Letter> {
+    fn copies(&self, message: &Arc<GroupchatMessage>, mut members: Vec<BareJid>, terms: AbsenceSettings) -> Vec<Letter> {
         members.retain(|member| self.existing.as_deref().is_some_and(|existing| terms.lets_read(existing, member)));
         if members.is_empty() {
             return Vec::new();

@@ -10,7 +10,7 @@ use crate::change::Change;
 use crate::config::show_boolean;
 use crate::effect::{GroupchatMessage, View, What};
 use crate::features::absent_members;
-use crate::features::access::{self, AbsenceTerms, Viewer};
+use crate::features::access::{self, AbsenceSettings, Viewer};
 use crate::import_export;
 use crate::refusal::Refusal;
 use crate::request::{RoomIq, Service};
@@ -143,7 +143,7 @@ impl Room {
         &self,
         message: &Arc<GroupchatMessage>,
         author: &BareJid,
-        terms: AbsenceTerms,
+        terms: AbsenceSettings,
     ) -> Option<OfflineCopies> {
         let existing = self.existing.as_deref()?;
         let gets_copy = |member: &&BareJid| !member.is_same(author) && terms.lets_read(existing, member);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use conclave_xmpp::{Feature, Fragment, Message, Timestamp, ns};
 
-use crate::change::{Change, Entry, Private, RemoteLine, Said};
+use crate::change::{Change, Entry, Private, RemoteMessage, Said};
 use crate::recent::Keyed;
 use crate::request::{Context, RoomRequest};
 use crate::room::{Outcome, Room, RoomState};
@@ -20,21 +20,21 @@ const REMEMBERED_MAX: usize = 1000;
 
 /// A message that its server may still repeat.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct RecentLine {
+pub struct RecentMessage {
     /// The message.
-    pub line: RemoteLine,
+    pub line: RemoteMessage,
     /// When the room accepted it.
     pub time: Timestamp,
 }
 
-impl Keyed for RecentLine {
+impl Keyed for RecentMessage {
     fn key(&self) -> &Arc<str> {
         &self.line.digest
     }
 }
 
 /// `None` for a message of a client, and for one without an id.
-pub(crate) fn line(room: &Room, message: &Message, request: &RoomRequest, context: &Context) -> Option<RemoteLine> {
+pub(crate) fn line(room: &Room, message: &Message, request: &RoomRequest, context: &Context) -> Option<RemoteMessage> {
     let stream = request.stream.filter(|_| context.service.has(Feature::RemoteDuplicates))?;
     let (id, to) = (message.head.id.as_deref()?, message.head.to.as_ref()?);
 
@@ -43,16 +43,16 @@ pub(crate) fn line(room: &Room, message: &Message, request: &RoomRequest, contex
 
     // No JID and no id of a post has a line feed at its start, so this is no other hash of the room.
     let named = format!("\n{}\n{to}\n{id}\n{}", request.session.jid, content.as_str());
-    Some(RemoteLine { digest: room.existing.as_deref()?.occupant_id_of(&named), stream })
+    Some(RemoteMessage { digest: room.existing.as_deref()?.occupant_id_of(&named), stream })
 }
 
-pub(crate) fn is_known(room: &Room, line: &RemoteLine, now: Timestamp) -> bool {
+pub(crate) fn is_known(room: &Room, line: &RemoteMessage, now: Timestamp) -> bool {
     let original = room.existing.as_deref().and_then(|existing| existing.remote_lines.get(&line.digest));
     original.is_some_and(|original| original.line.stream != line.stream && !original.has_expired(now))
 }
 
 /// Makes the room remember `line` if `outcome` logs the message.
-pub(crate) fn with(mut outcome: Outcome, line: Option<RemoteLine>) -> Outcome {
+pub(crate) fn with(mut outcome: Outcome, line: Option<RemoteMessage>) -> Outcome {
     if let Outcome::Log(
         Change::Message(Said { remote, .. })
         | Change::Subject { said: Said { remote, .. }, .. }
@@ -71,7 +71,7 @@ pub(crate) fn note(existing: &mut RoomState, entry: &Entry) {
     | Change::Subject { said: Said { remote: Some(line), .. }, .. }
     | Change::Private(Private { remote: Some(line), .. }) = &entry.change
     {
-        lines.push(RecentLine { line: line.clone(), time: entry.time });
+        lines.push(RecentMessage { line: line.clone(), time: entry.time });
     }
 
     while lines.size() > REMEMBERED_MAX || lines.oldest().is_some_and(|oldest| oldest.has_expired(entry.time)) {
@@ -79,7 +79,7 @@ pub(crate) fn note(existing: &mut RoomState, entry: &Entry) {
     }
 }
 
-impl RecentLine {
+impl RecentMessage {
     fn has_expired(&self, now: Timestamp) -> bool {
         self.time.plus(REMEMBERED_MS) <= now
     }

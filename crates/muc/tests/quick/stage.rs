@@ -12,7 +12,7 @@ use conclave_muc::archive::{self, ArchivedMessage};
 use conclave_muc::consent::{Assignment, Guard, Requested, Verdict};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_muc::{
-    AbsenceTerms, Audience, Change, ClockTime, Context, Effect, Entry, Letter, Origin, Outcome, RequestBody, Room, RoomRequest,
+    AbsenceSettings, Audience, Change, ClockTime, Context, Effect, Entry, Letter, Origin, Outcome, RequestBody, Room, RoomRequest,
     RoomTeams, Seats, Service, View, What,
 };
 use conclave_xmpp::parser::{NAMESPACES_MAX, Parser, ParserLimits, XmlEvent};
@@ -372,8 +372,8 @@ impl Stage {
 
     /// Does what the receiver's shard does: it delivers a letter, or the other message if the receiver is not online. Nobody whose
     /// name begins with `absent` is.
-    fn absence_terms(&self) -> AbsenceTerms<'static> {
-        AbsenceTerms { teams: &NoTeams, guards_joins: self.guard.joins }
+    fn absence_terms(&self) -> AbsenceSettings<'static> {
+        AbsenceSettings { teams: &NoTeams, guards_joins: self.guard.joins }
     }
 
     fn deliver(&mut self, letter: &Letter) {

@@ -24,7 +24,7 @@ const TOKEN_BYTES: usize = 18;
 const TURN_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
-pub struct InvitationTerms {
+pub struct InvitationSettings {
     /// The inviter's account and its generation; `None` for an operator.
     pub inviter: Option<(BareJid, u64)>,
     /// The name of the new account; `None` if the invitee chooses it.
@@ -65,7 +65,7 @@ impl AccountStore {
 
     pub async fn invite(
         &self,
-        InvitationTerms { inviter, name, subscribes, issuer, teams, full_name }: InvitationTerms,
+        InvitationSettings { inviter, name, subscribes, issuer, teams, full_name }: InvitationSettings,
     ) -> Result<NewInvitation, AccountError> {
         let account = name.map(|name| self.account(&name)).transpose()?;
         if let Some(account) = &account {

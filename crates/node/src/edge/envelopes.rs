@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use conclave_accounts::remote;
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::pairs::UnconfirmedAmong;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::home::JobResult;
@@ -30,7 +30,7 @@ pub async fn carry(hub: Weak<Hub>, replicas: Arc<Replicas>, mut batches: mpsc::U
         let shard = if to == remote::LANE { hub.shard_of(&hub.service_domain) } else { to };
         let (answer, replicas) = (hub.ask_own(shard, *batch), replicas.clone());
         tasks::spawn(async move {
-            let heard = if let Ok(Some(Verdict::Heard(number))) = answer.await { Some(number) } else { None };
+            let heard = if let Ok(Some(HomeReply::Heard(number))) = answer.await { Some(number) } else { None };
             replicas.job_finished(from, JobResult::Envelopes { to, heard });
         });
     }

@@ -22,7 +22,7 @@ use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_accounts::features::import::ImportRequest;
 use conclave_accounts::features::import::messages::{ImportProgress, MessageImport};
 use conclave_cluster::ShardMap;
-use conclave_cluster::delivery::answer::{BoundAt, FoundRoom, RoomLine, Verdict};
+use conclave_cluster::delivery::answer::{BoundAt, FoundRoom, ShardRoomRow, HomeReply};
 use conclave_cluster::delivery::pairs::{DescribeRoom, EdgeEnds, EndSessions, ExportOf, HomeRequest, ImportReply};
 use conclave_cluster::delivery::request::{Request, RequestKind, Search, WhichSessions};
 use conclave_cluster::delivery::room_list::WhichRooms;
@@ -46,7 +46,7 @@ use crate::sessions::session::ack_counter::{Numbered, Turn};
 use crate::sessions::session::binding::Rebindings;
 use crate::sessions::session::handle::SessionHandle;
 use crate::sessions::session::table::SessionTable;
-use crate::shards::home_settings::HomeTerms;
+use crate::shards::home_settings::NodeHomeSettings;
 use crate::telemetry::metrics::Metrics;
 use crate::vital;
 
@@ -58,7 +58,7 @@ const LIST_MAX: Duration = Duration::from_secs(5);
 const HOMELESS_MAX: Duration = Duration::from_secs(2);
 
 /// Receives a home's decision about a request, or `None` if the outcome is unknown.
-pub type HomeDecision = oneshot::Receiver<Option<Verdict>>;
+pub type HomeDecision = oneshot::Receiver<Option<HomeReply>>;
 
 /// Routes requests to the edges, and holds the parts of the node that all sessions share. It contains no rules of its own.
 pub struct Hub {
@@ -72,7 +72,7 @@ pub struct Hub {
     pub peers: Peers,
     pub moves: MoveWindow,
     pub gateway: GatewayState,
-    pub terms: watch::Receiver<HomeTerms>,
+    pub terms: watch::Receiver<NodeHomeSettings>,
     map: ShardMap,
     edges: Vec<mpsc::UnboundedSender<EdgeCommand>>,
     homes: Arc<Homes>,
@@ -93,7 +93,7 @@ impl Hub {
     pub fn start(
         domain: BareJid,
         service_domain: BareJid,
-        terms: watch::Receiver<HomeTerms>,
+        terms: watch::Receiver<NodeHomeSettings>,
         (shards, standby): (u16, Standby),
         shared: edge_task::EdgeContext,
         bounces: mpsc::Receiver<Bounce>,
@@ -289,13 +289,13 @@ impl Hub {
     }
 
     /// One page of the rooms for administrators, and whether more follow. The error lists the unreachable shards.
-    pub async fn rooms(&self, which: &WhichRooms) -> Result<(Vec<RoomLine>, bool), Vec<u16>> {
+    pub async fn rooms(&self, which: &WhichRooms) -> Result<(Vec<ShardRoomRow>, bool), Vec<u16>> {
         let answers = self.ask_all(which).await?;
         Ok(which.merge(answers))
     }
 
     /// Looks up one room. The flag says whether the room's shard answered. `(None, true)` means that the room does not exist.
-    pub async fn room(&self, room: &BareJid) -> (Option<RoomLine>, bool) {
+    pub async fn room(&self, room: &BareJid) -> (Option<ShardRoomRow>, bool) {
         let answer = self.ask_home(self.shard_of(room), DescribeRoom(room.clone()));
         match timeout(LIST_MAX, answer).await {
             Ok(Some(found)) => (found, true),

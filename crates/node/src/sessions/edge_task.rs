@@ -8,7 +8,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use conclave_cluster::ShardMap;
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::Request;
 use conclave_cluster::edge::Bounce;
 use conclave_cluster::edge::driver::{EdgeDriver, EdgeDriverOutput, NewHome};
@@ -41,7 +41,7 @@ pub struct PendingRequest {
     /// request is answered.
     pub turn: Turn,
     /// Receives the answer, which is `None` if the outcome is unknown.
-    pub done: Option<oneshot::Sender<Option<Verdict>>>,
+    pub done: Option<oneshot::Sender<Option<HomeReply>>>,
 }
 
 #[derive(Debug)]
@@ -81,7 +81,7 @@ pub struct EdgeContext {
 #[derive(Default)]
 struct Waiting {
     turn: Turn,
-    done: Option<oneshot::Sender<Option<Verdict>>>,
+    done: Option<oneshot::Sender<Option<HomeReply>>>,
 }
 
 /// Starts the edge task of a shard and returns its inbox. The task stops when the last sender is dropped.
@@ -302,11 +302,11 @@ impl EdgeTask {
         }
     }
 
-    fn answered(&mut self, request: (u64, u64), verdict: Option<Verdict>) {
+    fn answered(&mut self, request: (u64, u64), verdict: Option<HomeReply>) {
         let Waiting { turn, done } = self.waiting.remove(&request).unwrap_or_default();
         match &verdict {
             None => self.shared.metrics.refused.count(Refused::NoHome),
-            Some(Verdict::Letters(all)) => letters::post_all(&self.shared, all, request, turn),
+            Some(HomeReply::Letters(all)) => letters::post_all(&self.shared, all, request, turn),
             Some(_) => {}
         }
         // The connection may be gone already.

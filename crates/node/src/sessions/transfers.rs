@@ -11,7 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use conclave_accounts::files::{FileAction, FileId, FileRecord, FileStage, LogPosition, Transfer};
 use conclave_cluster::delivery::pairs::ActOnFile;
-use conclave_cluster::delivery::trash::{TrashedFileLine, WantedFiles};
+use conclave_cluster::delivery::trash::{TrashedFileRow, WantedFiles};
 use conclave_files::Blob;
 use futures_util::{StreamExt, stream};
 use tokio::sync::Semaphore;
@@ -171,7 +171,7 @@ impl Transfers {
     }
 
     /// The first files in the trash of a shard that `wanted` describes.
-    pub async fn trashed(&self, shard: u16, wanted: WantedFiles) -> Result<Vec<TrashedFileLine>, TransferError> {
+    pub async fn trashed(&self, shard: u16, wanted: WantedFiles) -> Result<Vec<TrashedFileRow>, TransferError> {
         timeout(ANSWER_MAX, self.hub.ask_home(shard, wanted)).await.ok().flatten().ok_or(UNREACHABLE)
     }
 

@@ -10,15 +10,15 @@ use conclave_muc::{BackendSettings, Budgets, ClockGaps, EntryRules, OwnDomains, 
 use conclave_xmpp::BareJid;
 use conclave_xmpp::access::{DomainLists, Sanctions};
 use conclave_xmpp::external_services::IceServer;
-use conclave_xmpp::upload::UploadTerms;
+use conclave_xmpp::upload::UploadSettings;
 use tokio::sync::watch;
 use tracing::{info, warn};
 
 use crate::vital;
-use conclave_config::{AccountsAt, AdminsInRooms, BackendUnreachable, RoomCreation, ServiceTerms, Settings, WhoMay};
+use conclave_config::{AccountsAt, AdminsInRooms, BackendUnreachable, RoomCreation, ParsedServiceSettings, Settings, WhoMay};
 
 #[derive(Clone, Debug)]
-pub struct HomeTerms {
+pub struct NodeHomeSettings {
     pub service: Arc<Service>,
     pub home: HomeSettings,
     /// The maximum number of rooms, summed over all shards.
@@ -41,11 +41,11 @@ pub fn follow(
     mut meta: watch::Receiver<Arc<Meta>>,
     mut gaps: watch::Receiver<ClockGaps>,
     mut components: watch::Receiver<Vec<BareJid>>,
-) -> watch::Receiver<HomeTerms> {
+) -> watch::Receiver<NodeHomeSettings> {
     let own = settings.clone();
     say_what_is_overruled(settings, &meta.borrow());
     let mut last = Inputs::of(&meta.borrow_and_update(), &gaps.borrow_and_update(), &components.borrow_and_update(), node, &own);
-    let (terms, followed) = watch::channel(HomeTerms::read(&last, &own, secret));
+    let (terms, followed) = watch::channel(NodeHomeSettings::read(&last, &own, secret));
     vital::spawn("the task that watches the service settings", async move {
         loop {
             tokio::select! {
@@ -57,7 +57,7 @@ pub fn follow(
                 Inputs::of(&meta.borrow_and_update(), &gaps.borrow_and_update(), &components.borrow_and_update(), node, &own);
             if now != last {
                 say_what_changed(&last.service, &now.service);
-                terms.send_replace(HomeTerms::read(&now, &own, secret));
+                terms.send_replace(NodeHomeSettings::read(&now, &own, secret));
                 last = now;
             }
         }
@@ -67,11 +67,11 @@ pub fn follow(
 
 /// The backend's settings among those of meta. A node's own values never count, because all homes must log the same.
 pub fn backend_settings_of(service: &ServiceSettings) -> BackendSettings {
-    let (terms, _) = ServiceTerms::read(service, &ServiceSettings::new());
+    let (terms, _) = ParsedServiceSettings::read(service, &ServiceSettings::new());
     BackendSettings { events: terms.events, guarded_joins: terms.guarded_joins, guarded_messages: terms.guarded_messages }
 }
 
-/// The inputs of `HomeTerms` that change while the node runs.
+/// The inputs of `NodeHomeSettings` that change while the node runs.
 #[derive(PartialEq)]
 struct Inputs {
     service: ServiceSettings,
@@ -101,15 +101,15 @@ impl Inputs {
     }
 }
 
-impl HomeTerms {
+impl NodeHomeSettings {
     /// `None` unless these terms follow `settings`.
     pub(crate) fn entry_rules_under(&self, settings: &ServiceSettings) -> Option<EntryRules> {
         (self.stored == *settings).then(|| EntryRules::of(&self.service))
     }
 
-    fn read(inputs: &Inputs, own: &Settings, secret: [u8; 32]) -> HomeTerms {
+    fn read(inputs: &Inputs, own: &Settings, secret: [u8; 32]) -> NodeHomeSettings {
         let feature_level = inputs.feature_level;
-        let (terms, complaints) = ServiceTerms::read(&inputs.service, &own.of_the_service());
+        let (terms, complaints) = ParsedServiceSettings::read(&inputs.service, &own.of_the_service());
         for complaint in complaints {
             warn!(
                 "cannot parse a service setting; using this node's own value instead: {complaint}. Check whether this node runs \
@@ -120,7 +120,7 @@ impl HomeTerms {
         let sanctions = Sanctions { domains: terms.domain_lists(own, &inputs.components), ..inputs.sanctions.clone() };
         let more_rooms = terms.more_room_domains(own);
         let uploads = upload_terms(&terms, inputs);
-        let ServiceTerms { detach_grace_ms, admins, admins_in_rooms, contacts, web_url, web_chat, limits, .. } = terms;
+        let ParsedServiceSettings { detach_grace_ms, admins, admins_in_rooms, contacts, web_url, web_chat, limits, .. } = terms;
         let links_to_own_chat = web_chat.is_empty() && !web_url.is_empty() && own.web_chat_dir.is_some();
         let service = Service {
             domains: OwnDomains {
@@ -166,7 +166,7 @@ impl HomeTerms {
             web_chat: if links_to_own_chat { format!("{web_url}/chat/#room={{room}}") } else { web_chat },
             uploads,
         };
-        HomeTerms {
+        NodeHomeSettings {
             service: Arc::new(service),
             home: HomeSettings {
                 grace_ms: detach_grace_ms,
@@ -182,8 +182,8 @@ impl HomeTerms {
     }
 }
 
-fn upload_terms(ServiceTerms { files_url, limits, .. }: &ServiceTerms, inputs: &Inputs) -> UploadTerms {
-    UploadTerms {
+fn upload_terms(ParsedServiceSettings { files_url, limits, .. }: &ParsedServiceSettings, inputs: &Inputs) -> UploadSettings {
+    UploadSettings {
         url: (!files_url.is_empty()).then(|| files_url.clone()),
         key: inputs.upload_key,
         file_bytes_max: limits.file_bytes_max,

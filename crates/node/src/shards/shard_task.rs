@@ -34,7 +34,7 @@ use tracing::{info, warn};
 use crate::membership::Cluster;
 use crate::rare_events::RareEvents;
 use crate::shards::backend::Asker;
-use crate::shards::home_settings::{HomeTerms, backend_settings_of};
+use crate::shards::home_settings::{NodeHomeSettings, backend_settings_of};
 use crate::shards::letters;
 use crate::shards::probes::Probes;
 use crate::storage::archives::Archives;
@@ -100,7 +100,7 @@ pub struct ShardContext {
     /// The queue needs no bound, because a home has one batch under way for each shard.
     pub envelopes: mpsc::UnboundedSender<Dispatch>,
     pub cleared: mpsc::Sender<Cleared>,
-    pub terms: watch::Receiver<HomeTerms>,
+    pub terms: watch::Receiver<NodeHomeSettings>,
     /// The queue of the task that counts rooms.
     pub counts: mpsc::Sender<PendingCount>,
     /// The setting `resume_buffer_bytes`.
@@ -157,7 +157,7 @@ enum Event {
     Leader(Leader),
     Barrier(u64, bool),
     Meta,
-    Terms,
+    Settings,
     Me,
     Word(ToShard),
     Tick,
@@ -212,7 +212,7 @@ impl ShardTask {
     async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<ToShard>, mut applied: Applied) {
         let mut changes = RareEvents::new();
         changes.watch(self.shared.lives.clone(), |_| Event::Meta);
-        changes.watch(self.shared.terms.clone(), |_| Event::Terms);
+        changes.watch(self.shared.terms.clone(), |_| Event::Settings);
         changes.watch(self.shared.me.clone(), |_| Event::Me);
 
         let mut leader = self.group.leader();
@@ -284,10 +284,10 @@ impl ShardTask {
                 self.driver.barrier_ended(round, passed, self.moment());
             }
             Event::Meta => self.note_meta(),
-            Event::Terms => {
+            Event::Settings => {
                 self.note_cutoffs();
                 self.note_directory();
-                let HomeTerms { home, service, .. } = self.shared.terms.borrow().clone();
+                let NodeHomeSettings { home, service, .. } = self.shared.terms.borrow().clone();
                 self.driver.set(home, service);
                 self.note_backend_settings();
             }

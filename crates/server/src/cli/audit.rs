@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use conclave_daemon::admin::call::CliError;
-use conclave_daemon::admin::operations::audit::{AuditLine, AuditList};
+use conclave_daemon::admin::operations::audit::{ListedAuditRow, AuditList};
 use conclave_xmpp::Timestamp;
 
 use crate::args::{WithJson, WithNode};
@@ -21,7 +21,7 @@ pub struct AuditArgs {
 
 pub fn run(asked: &AuditArgs) -> Result<String, CliError> {
     let WithNode { request: WithJson { request: filter, form }, node } = &asked.list;
-    let mut lines: Vec<AuditLine> = match &asked.backup {
+    let mut lines: Vec<ListedAuditRow> = match &asked.backup {
         Some(file) => filter.matches(&backup::meta_of(file)?, None).collect(),
         None => listing::all(node, |after| AuditList { after, ..filter.clone() })?,
     };
@@ -32,7 +32,7 @@ pub fn run(asked: &AuditArgs) -> Result<String, CliError> {
     listing::print(&lines, form, "the audit trail has no such rows", for_people)
 }
 
-fn for_people(line: &AuditLine) -> String {
+fn for_people(line: &ListedAuditRow) -> String {
     let time = Timestamp(line.time.saturating_mul(1000)).to_string().replace(".000Z", "Z");
     format!("{time} {} at node {}: {}", line.actor, line.node, line.text())
 }

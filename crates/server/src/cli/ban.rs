@@ -2,7 +2,7 @@
 
 use clap::Subcommand;
 use conclave_daemon::admin::call::{CliError, obtain};
-use conclave_daemon::admin::operations::bans::{BanAdd, BanDel, BanLine, BanShow, BanShown, ListBans};
+use conclave_daemon::admin::operations::bans::{BanAdd, BanDel, BanRow, BanShow, BanShown, ListBans};
 use conclave_daemon::args::WhichNode;
 use conclave_daemon::terminal;
 use conclave_xmpp::Timestamp;
@@ -35,11 +35,11 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<BanCommand>) -> Result<String, 
     }
 }
 
-pub(super) fn all(node: &WhichNode) -> Result<Vec<BanLine>, CliError> {
+pub(super) fn all(node: &WhichNode) -> Result<Vec<BanRow>, CliError> {
     listing::all(node, |after| ListBans { after })
 }
 
-fn describe(ban: &BanLine) -> String {
+fn describe(ban: &BanRow) -> String {
     let reason = ban.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
     format!("{} was banned at {} by {}{reason}", ban.jid, Timestamp(ban.time.saturating_mul(1000)), ban.actor)
 }

@@ -4,7 +4,7 @@ use clap::{Args, Subcommand};
 use conclave_daemon::admin::SocketRequest;
 use conclave_daemon::admin::call::{CliError, obtain};
 use conclave_daemon::admin::cluster::ranges;
-use conclave_daemon::admin::operations::teams::replies::{GroupLine, GroupShown, RemainingLine, UnfitItems};
+use conclave_daemon::admin::operations::teams::replies::{TeamRow, GroupShown, RemainingRow, UnfitItems};
 use conclave_daemon::admin::operations::teams::{
     GroupAdd, GroupAttach, GroupCreate, GroupDelete, GroupDetach, GroupList, GroupRemove, GroupSet, GroupShow,
 };
@@ -91,7 +91,7 @@ fn ask(request: &impl SocketRequest<Output = GroupShown>, args: &GroupArgs) -> R
 }
 
 /// As in `Sales (id 1): 2 members, contacts; rooms: sales@conference.example.org`.
-fn summary(GroupLine { id, name, contacts, ldap, ldap_filter, member_count, rooms }: &GroupLine) -> String {
+fn summary(TeamRow { id, name, contacts, ldap, ldap_filter, member_count, rooms }: &TeamRow) -> String {
     let members = if *member_count == 1 { "member" } else { "members" };
     let contacts = if *contacts { "contacts" } else { "no contacts" };
     let ldap = if *ldap { ", takes new LDAP accounts" } else { "" };
@@ -102,7 +102,7 @@ fn summary(GroupLine { id, name, contacts, ldap, ldap_filter, member_count, room
 
 /// Where the shards differ from what the operator may expect.
 fn remarks(group: &GroupShown) -> Vec<String> {
-    let remains = |RemainingLine { room, jid, affiliation }: &RemainingLine| format!("{jid} remains {affiliation} in {room}");
+    let remains = |RemainingRow { room, jid, affiliation }: &RemainingRow| format!("{jid} remains {affiliation} in {room}");
     let mut lines: Vec<String> = group.remaining.iter().map(remains).collect();
 
     if group.unfit != UnfitItems::default() {

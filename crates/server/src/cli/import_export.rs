@@ -26,7 +26,7 @@ use std::time::Duration;
 
 use conclave_cluster::unsaved::BUSY_TEXT;
 use conclave_daemon::admin::call::{CliError, connect, obtain};
-use conclave_daemon::admin::operations::import_export::{GetImportTerms, ImportTerms};
+use conclave_daemon::admin::operations::import_export::{GetImportSettings, ImportSettings};
 use conclave_daemon::admin::{Reason, Refusal, SocketRequest};
 use conclave_daemon::args::WhichNode;
 use conclave_node::locks::Locked;
@@ -96,8 +96,8 @@ fn ask_with<R: SocketRequest>(
     }
 }
 
-fn terms(node: &WhichNode) -> Result<ImportTerms, CliError> {
-    Ok(ImportTerms { asked_at: conclave_node::ticks::wall_clock(), ..obtain(node, &GetImportTerms {})? })
+fn terms(node: &WhichNode) -> Result<ImportSettings, CliError> {
+    Ok(ImportSettings { asked_at: conclave_node::ticks::wall_clock(), ..obtain(node, &GetImportSettings {})? })
 }
 
 /// Runs `work` for each job on [`WORKERS`] threads. After an error, no further job begins.
@@ -134,7 +134,7 @@ mod tests {
 
         let node = WhichNode { dir: Some(dir.path().to_owned()), config: None };
         let mut notices = 0;
-        let answer = ask_with(&node, &GetImportTerms {}, |_| {}, || notices += 1);
+        let answer = ask_with(&node, &GetImportSettings {}, |_| {}, || notices += 1);
         assert_eq!(notices, 1);
         assert!(matches!(answer, Err(Failure::Fatal(CliError::Refused(text))) if text == "no home"));
     }

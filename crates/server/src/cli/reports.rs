@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand};
 use conclave_daemon::admin::call::{CliError, obtain};
-use conclave_daemon::admin::operations::reports::{CloseReports, ReopenReports, ReportLine, ReportList, Reported};
+use conclave_daemon::admin::operations::reports::{CloseReports, ReopenReports, ReportRow, ReportList, Reported};
 use conclave_daemon::args::WhichNode;
 use conclave_daemon::terminal;
 
@@ -46,7 +46,7 @@ pub fn run(ReportsArgs { command, all, after, form, node }: &ReportsArgs) -> Res
     Ok(terminal::line(&done))
 }
 
-fn fetch_all(mut after: Option<String>, open: bool, node: &WhichNode) -> Result<Vec<ReportLine>, CliError> {
+fn fetch_all(mut after: Option<String>, open: bool, node: &WhichNode) -> Result<Vec<ReportRow>, CliError> {
     let mut reports = Vec::new();
     loop {
         let request = ReportList { after, open, ..ReportList::default() };
@@ -60,7 +60,7 @@ fn fetch_all(mut after: Option<String>, open: bool, node: &WhichNode) -> Result<
     }
 }
 
-fn for_people(ReportLine { id, time, closed, claim }: &ReportLine) -> String {
+fn for_people(ReportRow { id, time, closed, claim }: &ReportRow) -> String {
     let mut parts = vec![format!("{time}  {id}  {} reports {}: {}", claim.reporter, claim.jid, claim.reason)];
     parts.extend(claim.messages.iter().map(|message| format!("message {} in {}", message.id, message.by)));
     parts.extend(claim.text.iter().map(|text| format!("text: {text}")));

@@ -6,7 +6,7 @@ use clap::Subcommand;
 use conclave_config::MORE_SERVICE_DOMAINS;
 use conclave_daemon::admin::call::{CliError, obtain};
 use conclave_daemon::admin::operations::remote_settings::CompareAndSet;
-use conclave_daemon::admin::operations::settings::{ListSettings, SetSetting, SettingChanged, SettingLines};
+use conclave_daemon::admin::operations::settings::{ListSettings, SetSetting, SettingChanged, SettingRows};
 use conclave_daemon::terminal;
 
 use crate::args::{AsJson, NodeArgs};
@@ -36,7 +36,7 @@ pub enum SettingsCommand {
 pub fn run(NodeArgs { command, node }: &NodeArgs<SettingsCommand>) -> Result<String, CliError> {
     Ok(match command {
         SettingsCommand::List(form) => {
-            let SettingLines { settings } = obtain(node, &ListSettings {})?;
+            let SettingRows { settings } = obtain(node, &ListSettings {})?;
             if form.json {
                 listing::json(&settings)?
             } else {

@@ -4,7 +4,7 @@ use clap::Subcommand;
 use conclave_daemon::admin::NewToken;
 use conclave_daemon::admin::call::{CliError, obtain};
 use conclave_daemon::admin::cluster::day;
-use conclave_daemon::admin::operations::tokens::{TokenAdd, TokenDel, TokenDeleted, TokenLine, TokenLines, TokenList};
+use conclave_daemon::admin::operations::tokens::{TokenAdd, TokenDel, TokenDeleted, TokenRow, TokenRows, TokenList};
 use conclave_daemon::terminal;
 use conclave_node::ticks;
 use serde::Serialize;
@@ -16,7 +16,7 @@ use crate::cli::listing;
 #[derive(Serialize)]
 struct Listed<'a> {
     #[serde(flatten)]
-    line: &'a TokenLine,
+    line: &'a TokenRow,
     has_run_out: bool,
 }
 
@@ -40,7 +40,7 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<TokenCommand>) -> Result<String
             token + "\n"
         }
         TokenCommand::List(form) => {
-            let TokenLines { tokens } = obtain(node, &TokenList {})?;
+            let TokenRows { tokens } = obtain(node, &TokenList {})?;
             let now = ticks::unix_seconds().0;
             if form.json { json(&tokens, now)? } else { for_people(&tokens, now) }
         }
@@ -51,14 +51,14 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<TokenCommand>) -> Result<String
     })
 }
 
-fn json(tokens: &[TokenLine], now: u64) -> Result<String, CliError> {
+fn json(tokens: &[TokenRow], now: u64) -> Result<String, CliError> {
     let listed: Vec<Listed<'_>> = tokens.iter().map(|line| Listed { line, has_run_out: now >= line.until }).collect();
     listing::json(&listed)
 }
 
 /// Formats one line per token, as in `billing: rooms, accounts; expires on 2027-03-23`.
-fn for_people(tokens: &[TokenLine], now: u64) -> String {
-    let line = |line: &TokenLine| {
+fn for_people(tokens: &[TokenRow], now: u64) -> String {
+    let line = |line: &TokenRow| {
         let holds = if now >= line.until { "expired on" } else { "expires on" };
         terminal::line(&format!("{}: {}; {holds} {}", line.name, line.may.join(", "), day(line.until)))
     };
@@ -71,7 +71,7 @@ mod tests {
 
     #[test]
     fn tokens_that_have_run_out_are_marked() {
-        let token = |name: &str, until| TokenLine { name: name.to_owned(), may: vec!["rooms".to_owned()], until };
+        let token = |name: &str, until| TokenRow { name: name.to_owned(), may: vec!["rooms".to_owned()], until };
         let tokens = [token("new", 1_800_000_000), token("old", 1_700_000_000)];
         let said = for_people(&tokens, 1_700_000_000);
         assert_eq!(said, "new: rooms; expires on 2027-01-15\nold: rooms; expired on 2023-11-14\n");

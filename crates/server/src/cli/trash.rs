@@ -5,8 +5,8 @@ use std::io::{IsTerminal, stdin};
 use clap::{Args, Subcommand};
 use conclave_daemon::admin::call::{CliError, obtain};
 use conclave_daemon::admin::cluster::units::{bytes, span};
-use conclave_daemon::admin::operations::teams::replies::GroupLine;
-use conclave_daemon::admin::operations::trash::{TrashErase, TrashItems, TrashLine, TrashUndo};
+use conclave_daemon::admin::operations::teams::replies::TeamRow;
+use conclave_daemon::admin::operations::trash::{TrashErase, TrashItems, TrashRow, TrashUndo};
 use conclave_daemon::args::WhichNode;
 use conclave_daemon::terminal;
 use conclave_xmpp::Feature;
@@ -48,17 +48,17 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<TrashCommand>) -> Result<String
     }
 }
 
-fn rooms_at(node: &WhichNode, room: &str) -> Result<Vec<TrashLine>, CliError> {
+fn rooms_at(node: &WhichNode, room: &str) -> Result<Vec<TrashRow>, CliError> {
     listing::all(node, |after| TrashItems { after, room: Some(room.to_owned()), ..TrashItems::default() })
 }
 
-fn describe(line: &TrashLine) -> String {
+fn describe(line: &TrashRow) -> String {
     let name = if line.id == line.name { line.id.clone() } else { format!("{} {}", line.id, line.name) };
     let size = if UNMEASURED_KINDS.contains(&line.kind.as_str()) { String::new() } else { format!("{}, ", size(line)) };
     format!("{name}: {}; {size}erased in {}", line.cause, span(line.seconds_left))
 }
 
-fn size(line: &TrashLine) -> String {
+fn size(line: &TrashRow) -> String {
     let size = bytes(line.bytes);
     match line.silent_nodes.as_slice() {
         [] => size,
@@ -68,7 +68,7 @@ fn size(line: &TrashLine) -> String {
 }
 
 /// The items of one kind that had this name. A node of 0.22.0 refuses the filter, and has none.
-fn named(node: &WhichNode, kind: &str, name: &str) -> Result<Vec<TrashLine>, CliError> {
+fn named(node: &WhichNode, kind: &str, name: &str) -> Result<Vec<TrashRow>, CliError> {
     let (kind, name) = (Some(kind.to_owned()), Some(name.to_owned()));
     match listing::all(node, |after| TrashItems { after, kind: kind.clone(), name: name.clone(), ..TrashItems::default() }) {
         Err(CliError::Refused(_)) => Ok(Vec::new()),
@@ -81,7 +81,7 @@ pub(super) fn offer_undo_of_account(node: &WhichNode, name: &str) -> Result<Opti
     if !stdin().is_terminal() {
         return Ok(None);
     }
-    let Some(TrashLine { id, name, cause, .. }) = named(node, "account", name)?.pop() else { return Ok(None) };
+    let Some(TrashRow { id, name, cause, .. }) = named(node, "account", name)?.pop() else { return Ok(None) };
 
     if question::ask(&terminal::escaped(&format!("{name} was {cause}, and is in the trash. Bring it back instead?"))) {
         return Ok(Some(terminal::line(&obtain(node, &TrashUndo { item: id })?.text)));
@@ -90,7 +90,7 @@ pub(super) fn offer_undo_of_account(node: &WhichNode, name: &str) -> Result<Opti
 }
 
 /// Says how to undo the deletion of a group, or that nothing can.
-pub(super) fn advise_on_group(node: &WhichNode, group: &GroupLine) {
+pub(super) fn advise_on_group(node: &WhichNode, group: &TeamRow) {
     let Ok(lines) = named(node, "group", &group.name) else { return };
 
     match lines.iter().find(|line| line.id == format!("group-{}", group.id)) {
@@ -102,7 +102,7 @@ pub(super) fn advise_on_group(node: &WhichNode, group: &GroupLine) {
     }
 }
 
-fn advise(TrashLine { id, kind, seconds_left, .. }: &TrashLine) {
+fn advise(TrashRow { id, kind, seconds_left, .. }: &TrashRow) {
     let hours = seconds_left.div_ceil(3600);
     complain(&format!("the {kind} waits in the trash for {hours} h: `conclave trash undo {id}`"));
 }

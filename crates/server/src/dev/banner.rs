@@ -5,13 +5,13 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use super::prosody::Prosody;
-use super::{ACCOUNTS, ADMIN, DOMAIN, DevNodeLine, PASSWORD, ROOM, SERVICE_DOMAIN};
+use super::{ACCOUNTS, ADMIN, DOMAIN, DevNodeRow, PASSWORD, ROOM, SERVICE_DOMAIN};
 
 /// The default port of clients (RFC 6120 §14.7).
 const CLIENT_PORT: u16 = 5222;
 
 /// The banner that is printed after a successful start. Further details are in `conclave dev --help`.
-pub(super) fn of(nodes: &[DevNodeLine], page: &str, web_chat: Option<&str>) -> String {
+pub(super) fn of(nodes: &[DevNodeRow], page: &str, web_chat: Option<&str>) -> String {
     let mut text = format!("Serving {DOMAIN}, with rooms at {SERVICE_DOMAIN}\n\n");
     row(&mut text, &"node", &"pid", "clients", "clients, TLS", "metrics and health");
     for node in nodes {
@@ -30,7 +30,7 @@ pub(super) fn of(nodes: &[DevNodeLine], page: &str, web_chat: Option<&str>) -> S
 }
 
 /// The banner of `--behind prosody`. `dir` is the directory of the cluster.
-pub(super) fn behind(nodes: &[DevNodeLine], host: &Prosody, program: &Path, dir: &Path) -> String {
+pub(super) fn behind(nodes: &[DevNodeRow], host: &Prosody, program: &Path, dir: &Path) -> String {
     let mut text = format!("Prosody serves {DOMAIN} on {}; its settings and log are in {}\n", host.c2s, host.dir.display());
     text += &format!("These nodes serve its rooms at {SERVICE_DOMAIN}:\n\n  node  pid       metrics and health\n");
     for node in nodes {
@@ -42,8 +42,8 @@ pub(super) fn behind(nodes: &[DevNodeLine], host: &Prosody, program: &Path, dir:
     text + &invitation(Some(host.c2s), &next)
 }
 
-fn api_lines(nodes: &[DevNodeLine]) -> String {
-    let lines = |node: &DevNodeLine| Some(format!("\nConsole:   {}\nHTTP API:  http://{}/v1\n", node.console, node.api?));
+fn api_lines(nodes: &[DevNodeRow]) -> String {
+    let lines = |node: &DevNodeRow| Some(format!("\nConsole:   {}\nHTTP API:  http://{}/v1\n", node.console, node.api?));
     nodes.iter().find_map(lines).unwrap_or_default()
 }
 
@@ -96,9 +96,9 @@ mod tests {
 
     use super::*;
 
-    fn line(node: usize, port: u16) -> DevNodeLine {
+    fn line(node: usize, port: u16) -> DevNodeRow {
         let at = |offset: u16| Some(SocketAddr::from(([127, 0, 0, 1], port + offset)));
-        DevNodeLine {
+        DevNodeRow {
             node,
             pid: 7,
             c2s: at(0),

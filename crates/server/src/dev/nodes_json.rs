@@ -12,7 +12,7 @@ use super::DevError;
 use super::members::NodeLayout;
 
 #[derive(Serialize, Debug)]
-pub struct DevNodeLine {
+pub struct DevNodeRow {
     pub node: usize,
     /// The id of the node's most recent process.
     pub pid: u32,
@@ -32,10 +32,10 @@ pub struct DevNodeLine {
     pub peer: Option<SocketAddr>,
 }
 
-impl DevNodeLine {
+impl DevNodeRow {
     /// Builds a node's entry in `nodes.json` from the process id and the addresses in its status.
-    pub(super) fn of(place: &NodeLayout, status: &NodeStatus, console: &str) -> DevNodeLine {
-        DevNodeLine {
+    pub(super) fn of(place: &NodeLayout, status: &NodeStatus, console: &str) -> DevNodeRow {
+        DevNodeRow {
             node: place.number,
             pid: status.pid,
             c2s: status.addresses.c2s.first().copied(),
@@ -50,7 +50,7 @@ impl DevNodeLine {
 }
 
 /// Replaces `nodes.json` atomically, so that other programs never read a partial file.
-pub(super) fn write(dir: &Path, nodes: &[DevNodeLine]) -> Result<(), DevError> {
+pub(super) fn write(dir: &Path, nodes: &[DevNodeRow]) -> Result<(), DevError> {
     let path = path(dir);
     let failed = |cause| DevError::File(path.clone(), cause);
     let mut text = serde_json::to_string_pretty(nodes).map_err(|cause| failed(cause.into()))?;

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use conclave_config::variable_of;
 use conclave_daemon::admin::client::AdminClient;
-use conclave_daemon::admin::cluster::{ClusterStatus, GroupLine};
+use conclave_daemon::admin::cluster::{ClusterStatus, RaftGroupRow};
 use conclave_daemon::admin::operations::accounts::{UserAdd, UserList};
 use conclave_daemon::admin::operations::admins::GrantAdmin;
 use conclave_daemon::admin::operations::cluster::GetClusterStatus;
@@ -162,7 +162,7 @@ fn missing(nodes: &[(NodeLayout, Option<SocketAddr>)]) -> Result<Option<String>,
 /// Describes the first Raft group that lacks a leader or a replica.
 fn lacking(status: &ClusterStatus, nodes: usize) -> Option<String> {
     // The second of two nodes stays a learner.
-    let has_few = |group: &GroupLine| {
+    let has_few = |group: &RaftGroupRow| {
         let learners = if nodes < REPLICAS { group.learners.len() } else { 0 };
         group.voters.len() + learners < nodes.min(REPLICAS)
     };

@@ -16,7 +16,7 @@ use serde::Serialize;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
-use super::{DevError, DevNodeLine, Nodes, banner, nodes_json, probe};
+use super::{DevError, DevNodeRow, Nodes, banner, nodes_json, probe};
 use crate::complaint::complain;
 
 /// How often the supervisor polls the nodes' admin sockets. It polls its own child processes only until they are ready, because
@@ -190,7 +190,7 @@ impl Supervisor {
     fn came_up(&self, nodes: &mut Nodes, node: usize, status: &NodeStatus) {
         let place = &nodes.places[node - 1];
         // Update the addresses too: with `--port 0`, a restarted node has new client ports.
-        let line = DevNodeLine::of(place, status, &nodes.console);
+        let line = DevNodeRow::of(place, status, &nodes.console);
         let view = NodeView::up(&line, place.dir.clone());
         let clients = line.c2s.map(|address| format!(", clients on {address}")).unwrap_or_default();
         nodes.lines[node - 1] = line;
@@ -225,7 +225,7 @@ impl Supervisor {
 }
 
 impl NodeView {
-    fn up(line: &DevNodeLine, dir: PathBuf) -> NodeView {
+    fn up(line: &DevNodeRow, dir: PathBuf) -> NodeView {
         NodeView {
             node: line.node,
             state: State::Up,

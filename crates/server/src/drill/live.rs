@@ -8,7 +8,7 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use conclave_daemon::admin::cluster::{ClusterHealth, ClusterStatus, NodeLine};
+use conclave_daemon::admin::cluster::{ClusterHealth, ClusterStatus, NodeRow};
 use conclave_daemon::admin::operations::drill::{DRILL_ACCOUNTS_MAX, DrillBegin, DrillBegun, DrillEnd};
 use conclave_daemon::admin::operations::upkeep::GetStatus;
 use conclave_xmpp::{BareJid, FullJid};
@@ -97,7 +97,7 @@ impl LiveDrill<'_> {
     }
 }
 
-fn members(status: &ClusterStatus) -> impl Iterator<Item = &NodeLine> {
+fn members(status: &ClusterStatus) -> impl Iterator<Item = &NodeRow> {
     status.nodes.iter().filter(|line| line.is_member())
 }
 

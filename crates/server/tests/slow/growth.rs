@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use conclave_daemon::admin::cluster::{ClusterStatus, GroupLine};
+use conclave_daemon::admin::cluster::{ClusterStatus, RaftGroupRow};
 use conclave_preload::Orders;
 use conclave_testkit::{CLUSTER_LIMIT, Cluster, within};
 use serde::Deserialize;
@@ -132,7 +132,7 @@ fn fail_join(machines: usize, failure: Failure, step: u32) -> ControlFlow<()> {
 /// Whether the join has ended: each group has all `machines`, and each of them has all data.
 fn has_all_members(status: &Value, machines: usize) -> bool {
     let status = ClusterStatus::deserialize(status).unwrap();
-    let is_complete = |group: &GroupLine| group.voters.len() + group.learners.len() == machines && !group.is_moving();
+    let is_complete = |group: &RaftGroupRow| group.voters.len() + group.learners.len() == machines && !group.is_moving();
     status.groups.iter().all(is_complete) && status.view().is_settled()
 }
 

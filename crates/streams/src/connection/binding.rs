@@ -11,7 +11,7 @@ use conclave_xmpp::{BareJid, Condition, FullJid, StanzaError, management, ns};
 use tracing::debug;
 
 use super::refusals::{SUSPENDED, resource_refused};
-use super::{Connection, Terms};
+use super::{Connection, ListenerSettings};
 
 impl Connection {
     pub(super) fn note_login(&mut self, account: BareJid) {
@@ -54,7 +54,7 @@ impl Connection {
             );
             return self.answer(|stream, out| stream.bound(Err(refusal), out));
         }
-        let Terms { hub, parking, shutdown, .. } = &*self.terms;
+        let ListenerSettings { hub, parking, shutdown, .. } = &*self.terms;
         hub.wait_for_teams_of(&account).await;
 
         if let Some(installation) = self.stream.installation() {

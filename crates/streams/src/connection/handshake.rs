@@ -18,7 +18,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
-use super::{Entrance, Io, Terms};
+use super::{Entrance, Io, ListenerSettings};
 use crate::client::RemoteEnd;
 use crate::files::{FileCall, FileRequest};
 use crate::http::{self, HttpConnection, Reply};
@@ -42,7 +42,7 @@ const PROXY_HEADER_REFUSAL: &[u8] =
 pub(crate) type Begun = ControlFlow<Box<FileCall>, (Io, Stream)>;
 
 /// Warns if the connection begins with a PROXY header. The handshake or the stream then fails, without knowing why.
-pub(super) async fn warn_of_proxy_header(tcp: &TcpStream, client: RemoteEnd, deadline: Instant, terms: &Terms) {
+pub(super) async fn warn_of_proxy_header(tcp: &TcpStream, client: RemoteEnd, deadline: Instant, terms: &ListenerSettings) {
     let has_header = timeout_at(deadline, proxy_protocol::is_next(tcp));
     if let Some(Ok(true)) = terms.shutdown.run_until_cancelled(has_header).await {
         terms.farewells.unexpected_header(client.peer());
@@ -55,7 +55,7 @@ pub(super) async fn begin_within_limit(
     client: &mut RemoteEnd,
     slot: Option<&mut ConnectionSlot>,
     deadline: Instant,
-    terms: &Terms,
+    terms: &ListenerSettings,
     out: &mut Vec<Action>,
 ) -> io::Result<Begun> {
     let begun = begin(tcp, client, deadline, terms, out).await?;
@@ -74,7 +74,7 @@ pub(crate) async fn begin(
     tcp: TcpStream,
     client: &mut RemoteEnd,
     deadline: Instant,
-    terms: &Terms,
+    terms: &ListenerSettings,
     out: &mut Vec<Action>,
 ) -> io::Result<Begun> {
     let (io, binding) = match (&terms.entrance, &terms.tls) {
@@ -95,7 +95,7 @@ pub(crate) async fn begin(
 /// Serves files until the connection closes, or becomes a WebSocket. A proxy uses one connection for requests of any kind.
 pub(super) async fn serve_files(
     mut call: Box<FileCall>,
-    terms: &Terms,
+    terms: &ListenerSettings,
     out: &mut Vec<Action>,
 ) -> io::Result<Option<(Io, Stream)>> {
     let Entrance::Web(web) = &terms.entrance else { return Ok(None) };
@@ -112,7 +112,7 @@ pub(super) async fn serve_files(
     terms.shutdown.run_until_cancelled(served).await.ok_or(io::ErrorKind::ConnectionAborted)?
 }
 
-fn configured(stream: Stream, terms: &Terms) -> Stream {
+fn configured(stream: Stream, terms: &ListenerSettings) -> Stream {
     let idle_seconds = terms.pings.and_then(|pings| pings.after.as_secs().try_into().ok());
     let stream = stream.offering(super::login::offer(terms));
     stream.with_brake().idle_after(idle_seconds).with_account_features(routing::caps(&terms.hub.service()))
@@ -123,7 +123,7 @@ async fn upgrade(
     client: &mut RemoteEnd,
     web: &WebSocket,
     deadline: Instant,
-    terms: &Terms,
+    terms: &ListenerSettings,
     out: &mut Vec<Action>,
 ) -> io::Result<Begun> {
     if proxy_protocol::is_next(&tcp).await {
@@ -162,7 +162,7 @@ async fn answer(
     mut connection: WebConnection,
     request: Parts,
     web: &WebSocket,
-    terms: &Terms,
+    terms: &ListenerSettings,
     out: &mut Vec<Action>,
 ) -> io::Result<Begun> {
     connection.requests += 1;
@@ -193,7 +193,7 @@ async fn send_last(
     connection: WebConnection,
     request: &Parts,
     reply: Reply,
-    terms: &Terms,
+    terms: &ListenerSettings,
     out: &mut Vec<Action>,
 ) -> io::Result<Begun> {
     let WebConnection { mut http, binding, .. } = connection;
@@ -223,7 +223,7 @@ pub(super) async fn accept_tls(
     mut tcp: TcpStream,
     acceptor: &Acceptor,
     deadline: Instant,
-    terms: &Terms,
+    terms: &ListenerSettings,
 ) -> io::Result<(Io, ChannelBinding)> {
     let handshake = async {
         if matches!(terms.entrance, Entrance::StartTls) {

@@ -19,7 +19,7 @@ use tokio::task::block_in_place;
 use tokio::time::Instant;
 
 use super::refusals::shutting_down;
-use super::{Connection, Terms};
+use super::{Connection, ListenerSettings};
 
 /// One permit per core. Checking a PLAIN password takes milliseconds, and hundreds of checks at once would starve the shards.
 static DERIVATIONS: LazyLock<Semaphore> = LazyLock::new(|| Semaphore::new(available_parallelism().map_or(1, usize::from)));
@@ -32,7 +32,7 @@ pub(super) struct Checked {
 }
 
 /// The ways to log in that a new connection gets.
-pub(super) fn offer(Terms { hub, outside, .. }: &Terms) -> Offer {
+pub(super) fn offer(ListenerSettings { hub, outside, .. }: &ListenerSettings) -> Offer {
     let service = hub.service();
     if !service.domains.has_accounts {
         return Offer::default();
@@ -102,7 +102,7 @@ impl Connection {
     }
 
     async fn verify_outside(&mut self, named: Option<&BareJid>, proof: Proof<'_>) -> Result<Accepted, Denial> {
-        let Terms { logins, outside, .. } = &*self.terms;
+        let ListenerSettings { logins, outside, .. } = &*self.terms;
         let check = async {
             outside.verify(proof).await.map_err(|error| match error {
                 LoginError::Refused(_) => Denial::Refused,

@@ -38,7 +38,7 @@ pub enum Entrance {
     Web(WebSocket),
 }
 
-pub struct Terms {
+pub struct ListenerSettings {
     pub stream: Arc<StreamSettings>,
     /// `None` if the node has no certificate. Each new connection uses the newest one.
     pub tls: Option<watch::Receiver<Tls>>,

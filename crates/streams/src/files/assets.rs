@@ -5,11 +5,11 @@ use hyper::{Method, StatusCode, header};
 
 use super::request::Wanted;
 use super::{Failure, FileCall, response};
-use crate::connection::Terms;
+use crate::connection::ListenerSettings;
 use crate::web_chat::PublicAddresses;
 
 impl FileCall {
-    pub(super) async fn send_asset(&mut self, terms: &Terms) -> Result<(), Failure> {
+    pub(super) async fn send_asset(&mut self, terms: &ListenerSettings) -> Result<(), Failure> {
         let Some(chat) = &terms.web_chat else {
             return Err(Failure::not_found("this node has no web chat: `web_chat_dir` is not set"));
         };

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use conclave_accounts::RemoteStanza;
 use conclave_accounts::features::remote_rooms::{lists_occupant, moves_cursor};
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::gateway::domain_session;
 use conclave_cluster::gateway::gaps::{Preparation, Report};
 use conclave_node::locks::Locked;
@@ -175,7 +175,7 @@ impl Gateway {
             self.gaps.locked().answered(report, verdict.as_ref());
 
             // A request's delay makes the gap look newer, so a needless repeat could hit a client that has just rejoined.
-            if !matches!(verdict, Some(Verdict::Notified { is_complete: false, .. })) {
+            if !matches!(verdict, Some(HomeReply::Notified { is_complete: false, .. })) {
                 return;
             }
         }

@@ -1,6 +1,6 @@
 //! Which kind of remote serves a domain, by the current settings.
 
-use conclave_config::{AccountsAt, ServiceTerms, Settings};
+use conclave_config::{AccountsAt, ParsedServiceSettings, Settings};
 use conclave_meta::ServiceSettings;
 use conclave_xmpp::BareJid;
 use conclave_xmpp::access::DomainLists;
@@ -11,7 +11,7 @@ use super::RemoteKind;
 
 /// Compares domains by their A-labels, so that the other spelling of an internationalised name evades no rule.
 pub(super) struct Policy {
-    terms: ServiceTerms,
+    terms: ParsedServiceSettings,
     pub lists: DomainLists,
     pub more_rooms: Vec<BareJid>,
     ours: [BareJid; 2],
@@ -23,7 +23,7 @@ pub(super) struct Policy {
 
 impl Policy {
     pub fn new(settings: &Settings, service: &ServiceSettings, secrets: Secrets) -> Policy {
-        let (terms, _) = ServiceTerms::read(service, &settings.of_the_service());
+        let (terms, _) = ParsedServiceSettings::read(service, &settings.of_the_service());
         let lists = terms.domain_lists(settings, &Vec::from_iter(secrets.keys().cloned()));
 
         let ours = [&settings.domain, &settings.service_domain].map(|domain| domain.to_bare_with_a_labels());

@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use conclave_daemon::admin::cluster::{ClusterStatus, GroupLine};
+use conclave_daemon::admin::cluster::{ClusterStatus, RaftGroupRow};
 
 /// For each shard, the nodes that have a replica or are getting one.
 pub(super) struct Placement(BTreeMap<u16, BTreeSet<u32>>);
 
 impl Placement {
     pub fn of(status: &ClusterStatus) -> Placement {
-        let nodes = |group: &GroupLine| group.voters.iter().chain(&group.learners).chain(&group.incoming).copied().collect();
+        let nodes = |group: &RaftGroupRow| group.voters.iter().chain(&group.learners).chain(&group.incoming).copied().collect();
         Placement(status.groups.iter().filter_map(|group| Some((group.shard?, nodes(group)))).collect())
     }
 
@@ -31,8 +31,8 @@ mod tests {
     use super::*;
 
     fn status(meta: &[u32], voters: &[u32], learners: &[u32]) -> ClusterStatus {
-        let meta = GroupLine { voters: meta.to_vec(), ..GroupLine::default() };
-        let shard = GroupLine { shard: Some(0), voters: voters.to_vec(), learners: learners.to_vec(), ..GroupLine::default() };
+        let meta = RaftGroupRow { voters: meta.to_vec(), ..RaftGroupRow::default() };
+        let shard = RaftGroupRow { shard: Some(0), voters: voters.to_vec(), learners: learners.to_vec(), ..RaftGroupRow::default() };
         ClusterStatus { groups: vec![meta, shard], ..ClusterStatus::default() }
     }
 

@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use conclave_accounts::features::remote_rooms::moves_cursor;
 use conclave_accounts::{RemoteStanza, SessionRequest};
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::gateway::gaps::{Gaps, Report};
 use conclave_cluster::gateway::{domain_session, own_jid};
@@ -113,7 +113,7 @@ impl Gateway {
             process.with_edge(shard, |edge, _| edge.sessions().bound.insert(session.id, own.clone()));
 
             let bind = SessionRequest::Bind { session: session.clone(), attachment: Default::default(), options: None };
-            if filled(process.ask_as_gateway(session.clone(), shard, RequestKind::Session(bind))).await == Some(Verdict::Done) {
+            if filled(process.ask_as_gateway(session.clone(), shard, RequestKind::Session(bind))).await == Some(HomeReply::Done) {
                 return own;
             }
 

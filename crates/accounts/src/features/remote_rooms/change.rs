@@ -2,7 +2,7 @@
 
 use conclave_xmpp::{BareJid, Session};
 
-use super::{HeldLine, SeatAbroad, SeatStage, ViewChange, is_occupant_of, is_same_room};
+use super::{HeldMessage, SeatAbroad, SeatStage, ViewChange, is_occupant_of, is_same_room};
 use crate::{AccountStep, Decision, SessionState};
 
 /// A change of a session's seat in a remote room. Since feature level 21.
@@ -12,7 +12,7 @@ pub enum SeatChange {
     /// `Notified`, so do the directed presences to the room. With any stage but `Joined`, so does its view.
     Replace(SeatAbroad),
     /// Holds a line back.
-    Hold(HeldLine),
+    Hold(HeldMessage),
     /// Removes this many of the room's oldest held lines.
     Release(BareJid, u32),
     /// Changes what the client knows of the room. Since feature level 22.

@@ -16,7 +16,7 @@ const HELD_BYTES_MAX: usize = 64 * 1024;
 
 /// A line that the client will get after the lines from the archive. Since feature level 21.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct HeldLine {
+pub struct HeldMessage {
     /// The room.
     pub room: BareJid,
     /// The room's id of the line (XEP-0359).
@@ -25,7 +25,7 @@ pub struct HeldLine {
     pub stanza: Encoded,
 }
 
-impl HeldLine {
+impl HeldMessage {
     pub(super) fn is_of(&self, room: &Jid) -> bool {
         is_same_room(&self.room, room)
     }
@@ -55,8 +55,8 @@ impl Repairing<'_> {
         self.repair.is_incomplete |= id.is_none() && shows_no_archive(&self.seat, line);
 
         let stanza = relayed_abroad(from, line, &*self.decision.at.directory);
-        let new = HeldLine { room: from.to_bare(), id: id.map(Arc::from), stanza };
-        let bytes: usize = self.all_held_lines().iter().map(HeldLine::bytes).sum();
+        let new = HeldMessage { room: from.to_bare(), id: id.map(Arc::from), stanza };
+        let bytes: usize = self.all_held_lines().iter().map(HeldMessage::bytes).sum();
         let mut excess = (bytes + new.bytes()).saturating_sub(HELD_BYTES_MAX);
 
         if excess > 0 && id.is_none() {
@@ -116,7 +116,7 @@ impl Repairing<'_> {
     }
 
     /// Sends a held line. The caller removes it. It `is_early` if it came before the first query.
-    fn release(&mut self, line: &HeldLine, is_early: bool) {
+    fn release(&mut self, line: &HeldMessage, is_early: bool) {
         let Some(parsed) = self.parse(line) else { return };
 
         let is_old = match line.id {
@@ -142,15 +142,15 @@ impl Repairing<'_> {
     }
 
     /// A home wrote the stanza from parsed elements, so it is well-formed.
-    fn parse(&self, line: &HeldLine) -> Option<RemoteStanza> {
+    fn parse(&self, line: &HeldMessage) -> Option<RemoteStanza> {
         RemoteStanza::from_text(&line.stanza.for_receiver(self.session.jid.as_str()))
     }
 
-    pub(super) fn held_lines(&self) -> Vec<HeldLine> {
+    pub(super) fn held_lines(&self) -> Vec<HeldMessage> {
         self.all_held_lines().iter().filter(|line| line.is_of(&self.seat.occupant)).cloned().collect()
     }
 
-    fn all_held_lines(&self) -> &[HeldLine] {
+    fn all_held_lines(&self) -> &[HeldMessage] {
         let state = self.decision.state.get(self.session).and_then(|bound| bound.state.as_deref());
         state.map_or(&[], |state| &state.held_lines)
     }

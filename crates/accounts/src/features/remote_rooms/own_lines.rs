@@ -27,7 +27,7 @@ const WITHOUT_BODY: &str = "(a message that the server cannot read)";
 
 /// A line of the user that the room has not reflected yet. Since feature level 21.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct OwnLine {
+pub struct OwnMessage {
     /// The client's id of the message.
     pub id: Arc<str>,
     /// The message.
@@ -38,7 +38,7 @@ pub struct OwnLine {
     pub is_refused: bool,
 }
 
-impl OwnLine {
+impl OwnMessage {
     /// The estimated size in the log.
     pub(super) fn bytes(&self) -> usize {
         FIELD_BYTES + self.id.len() + self.stanza.rest.len()
@@ -63,8 +63,8 @@ pub(crate) fn note_said(decision: &mut Decision, session: &Session, to: &Jid, me
     let Some(state) = decision.state.get(session).and_then(|bound| bound.state.as_deref()) else { return };
     let Some(seat) = state.seat(to).filter(|seat| seat.stage == SeatStage::Joined) else { return };
 
-    let line = OwnLine { id: id.into(), stanza: encoded.clone(), sent: decision.at.clock, is_refused: false };
-    let kept: usize = state.seats.iter().flat_map(|seat| &seat.own_lines).map(OwnLine::bytes).sum();
+    let line = OwnMessage { id: id.into(), stanza: encoded.clone(), sent: decision.at.clock, is_refused: false };
+    let kept: usize = state.seats.iter().flat_map(|seat| &seat.own_lines).map(OwnMessage::bytes).sum();
     if kept + line.bytes() <= KEPT_BYTES_MAX {
         let mut seat = seat.clone();
         seat.own_lines.push(line);

@@ -8,7 +8,7 @@ use conclave_meta::{Incarnation, OpenDeletions};
 use conclave_xmpp::{BareJid, Condition, Iq, IqKind, Message, MessageKind, Stanza, StanzaError};
 
 use super::Accounts;
-use crate::delivery::answer::Verdict;
+use crate::delivery::answer::HomeReply;
 use crate::delivery::request::{Request, RequestKind};
 use crate::home::answers::Asking;
 use crate::home::barrier::Unlogged;
@@ -88,7 +88,7 @@ impl Accounts {
 
         let asking = Asking { request, at: from.attachment() };
         match &request.kind {
-            RequestKind::Session(SessionRequest::Rebind { .. }) => home.tell(asking, Verdict::Replaced),
+            RequestKind::Session(SessionRequest::Rebind { .. }) => home.tell(asking, HomeReply::Replaced),
             kind if kind.is_repeated_until_answered() => return false,
             RequestKind::DirectStanza(_, stanza) if !is_over || is_error(stanza) => return false,
             RequestKind::DirectStanza(to, stanza) => home.refuse(&to.to_bare(), stanza, asking, &deleted()),
@@ -100,7 +100,7 @@ impl Accounts {
                 home.refuse(room, stanza, asking, &error);
             }
             RequestKind::AccountStanza(stanza) => home.answer_user(stanza.error_reply(&deleted()), asking),
-            RequestKind::AccountIq(_) => home.tell(asking, Verdict::Declined),
+            RequestKind::AccountIq(_) => home.tell(asking, HomeReply::Declined),
             _ => home.done(asking),
         }
         true

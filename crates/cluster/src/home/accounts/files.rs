@@ -6,8 +6,8 @@ use conclave_muc::{ClockTime, Context, Service};
 use conclave_xmpp::{BareJid, Iq, Jid, Stanza, upload};
 
 use super::Accounts;
-use crate::delivery::answer::Verdict;
-use crate::delivery::trash::{FILE_LINES_MAX, TrashedFileLine, WantedFiles};
+use crate::delivery::answer::HomeReply;
+use crate::delivery::trash::{FILE_LINES_MAX, TrashedFileRow, WantedFiles};
 use crate::erasure::Cutoffs;
 use crate::home::answers::Asking;
 use crate::home::context::HomeContext;
@@ -68,7 +68,7 @@ impl Accounts {
         let hidden_until = expired_until(home.shared.clock.0, context.service.uploads.days);
         let is_hidden = |record: &FileRecord| matches!(record.stage, FileStage::Stored(_)) && Some(record.since) <= hidden_until;
         let record = home.speculative_accounts().files.get(&id).filter(|record| !is_hidden(record)).cloned();
-        home.tell(asking, Verdict::File(record.map(Box::new)));
+        home.tell(asking, HomeReply::File(record.map(Box::new)));
     }
 
     /// Lists the files in the trash. The answer waits for the entries in flight.
@@ -79,10 +79,10 @@ impl Accounts {
 
         let line = |(id, record): (FileId, &FileRecord)| {
             let left_ms = home.shared.cutoffs.left_ms(ClockTime(record.trashed?.since), home.shared.clock);
-            Some(TrashedFileLine { id, record: FileRecord { links: None, ..record.clone() }, left_ms })
+            Some(TrashedFileRow { id, record: FileRecord { links: None, ..record.clone() }, left_ms })
         };
         let lines = named.filter_map(line).take(FILE_LINES_MAX).collect();
-        home.tell(asking, Verdict::TrashedFiles(lines));
+        home.tell(asking, HomeReply::TrashedFiles(lines));
     }
 
     /// Ends unused slots, the files that are older than `days` and may be erased, and those whose time in the trash is over.

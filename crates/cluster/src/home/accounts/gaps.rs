@@ -10,7 +10,7 @@ use conclave_xmpp::Session;
 
 use super::Accounts;
 use super::decisions::BATCH_BYTES;
-use crate::delivery::answer::Verdict;
+use crate::delivery::answer::HomeReply;
 use crate::home::answers::Asking;
 use crate::home::context::HomeContext;
 use crate::home::deadlines::NEXT_TICK;
@@ -74,7 +74,7 @@ impl Accounts {
         let count = if is_logged { count } else { 0 };
         let is_complete = is_complete || count == 0;
         self.repairs.paused_until = if is_complete { NEXT_TICK } else { home.shared.clock.plus(REPORT_MS_MAX) };
-        home.tell(asking, Verdict::Notified { count, is_complete });
+        home.tell(asking, HomeReply::Notified { count, is_complete });
     }
 
     pub(super) fn advance_repairs(&mut self, home: &mut HomeContext) {

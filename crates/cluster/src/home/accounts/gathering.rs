@@ -9,7 +9,7 @@ use conclave_xmpp::Attachment;
 use super::Accounts;
 use super::decisions::BATCH_BYTES;
 use super::inbox::{heard, is_stanza, unheard};
-use crate::delivery::answer::{Answer, Verdict};
+use crate::delivery::answer::{Answer, HomeReply};
 use crate::home::answers::Asking;
 use crate::home::context::HomeContext;
 
@@ -51,7 +51,7 @@ impl Gathering {
         }
 
         self.bytes = bytes;
-        self.batches.push(Batch { from, envelopes: envelopes.to_vec(), answer: asking.answer(Verdict::Done) });
+        self.batches.push(Batch { from, envelopes: envelopes.to_vec(), answer: asking.answer(HomeReply::Done) });
         true
     }
 }
@@ -72,7 +72,7 @@ impl Accounts {
             // The common entry may have had no room for some envelopes.
             self.open_envelopes(home, from, &envelopes, None, home.shared.disk_full);
 
-            let verdict = Verdict::Heard(heard(home.speculative_accounts(), from));
+            let verdict = HomeReply::Heard(heard(home.speculative_accounts(), from));
             self.confirm_later(home, (Answer { verdict, ..answer }, at));
         }
     }

@@ -7,7 +7,7 @@ use conclave_muc::Context;
 
 use super::Accounts;
 use super::decisions::BATCH_BYTES;
-use crate::delivery::answer::Verdict;
+use crate::delivery::answer::HomeReply;
 use crate::home::answers::Asking;
 use crate::home::context::HomeContext;
 use crate::unsaved::size;
@@ -17,16 +17,16 @@ impl Accounts {
     /// The entries need no origin: after a failover between them, the retry makes the account equal to its file again.
     pub fn import_account(&mut self, home: &mut HomeContext, request: &ImportRequest, asking: Asking<'_>, context: &Context) {
         if request.can_wait && !home.admit_import() {
-            return home.tell(asking, Verdict::Busy);
+            return home.tell(asking, HomeReply::Busy);
         }
 
         let Some(groups) = self.decision(home, context.disk_full).import(request) else {
-            return home.tell(asking, Verdict::Declined);
+            return home.tell(asking, HomeReply::Declined);
         };
 
         let bytes = groups.iter().map(Vec::as_slice).map(size::of_steps).sum();
         let logged = home.admit_write(asking, bytes, |home| self.log_import(home, groups));
-        home.tell(asking, if logged == Ok(true) { Verdict::Done } else { Verdict::Declined });
+        home.tell(asking, if logged == Ok(true) { HomeReply::Done } else { HomeReply::Declined });
     }
 
     /// These entries need no origin either. A retry skips the archived messages that are there, and replaces the offline ones.
@@ -39,18 +39,18 @@ impl Accounts {
         let awaits_wipes = matches!(request.batch, MessageBatch::Retractions(_))
             && home.speculative_accounts().data(&request.account).has_many_wipes();
         if awaits_wipes || (unsaved_bytes > 0 && !home.admit_import()) {
-            return home.tell(asking, Verdict::Busy);
+            return home.tell(asking, HomeReply::Busy);
         }
 
         home.advance_time(context.now);
         let Some(steps) = self.decision(home, context.disk_full).import_messages(request) else {
-            return home.tell(asking, Verdict::Declined);
+            return home.tell(asking, HomeReply::Declined);
         };
         let is_stored = steps.into_iter().all(|step| self.log_import(home, vec![vec![step]]));
         home.count_bulk_write(unsaved_bytes);
 
         let progress = home.speculative_accounts().import_progress(&request.account);
-        home.tell(asking, if is_stored { Verdict::ImportProgress(progress) } else { Verdict::Declined });
+        home.tell(asking, if is_stored { HomeReply::ImportProgress(progress) } else { HomeReply::Declined });
     }
 
     /// Returns false if an entry is too long.

@@ -8,7 +8,7 @@ use conclave_xmpp::{Attachment, Condition, Session, StanzaError};
 
 use super::Accounts;
 use super::decisions::BATCH_BYTES;
-use crate::delivery::answer::{Answer, Verdict};
+use crate::delivery::answer::{Answer, HomeReply};
 use crate::gateway;
 use crate::home::answers::Asking;
 use crate::home::barrier::Unlogged;
@@ -47,7 +47,7 @@ impl Accounts {
             self.open_envelopes(home, from, envelopes, gateway.as_ref(), context.disk_full);
         }
 
-        self.confirm_later(home, asking.answer(Verdict::Heard(heard(home.speculative_accounts(), from))));
+        self.confirm_later(home, asking.answer(HomeReply::Heard(heard(home.speculative_accounts(), from))));
         self.confirm_envelopes(home);
     }
 

@@ -16,7 +16,7 @@ use conclave_xmpp::{Attachment, BareJid, Encoded, Fragment, Jid, Session, Stanza
 
 use super::Accounts;
 use super::rescues::{LEAD_MS, Rescue};
-use crate::delivery::answer::{Answer, Verdict};
+use crate::delivery::answer::{Answer, HomeReply};
 use crate::home::Job;
 use crate::home::answers::{Asking, direct};
 use crate::home::barrier::Unlogged;
@@ -31,11 +31,11 @@ const DISK_READS_MAX: usize = 4096;
 pub(in crate::home) enum Query {
     /// The edge sends the reply to the session, in the order of the frames.
     OfSession(AccountIq),
-    /// The requester's node gets the reply as [`Verdict::AccountReply`].
+    /// The requester's node gets the reply as [`HomeReply::AccountReply`].
     OfNode(AccountIq),
-    /// The requester's node gets the vCard that a stranger may see, as [`Verdict::VCard`].
+    /// The requester's node gets the vCard that a stranger may see, as [`HomeReply::VCard`].
     VCard(BareJid),
-    /// The requester's node gets the page as [`Verdict::Exported`].
+    /// The requester's node gets the page as [`HomeReply::Exported`].
     Export(BareJid, ExportCursor),
 }
 
@@ -55,15 +55,15 @@ pub(in crate::home) struct OpenQuery {
 /// The outcome of a query: stanzas for the session, and a verdict for its node.
 struct QueryReply {
     stanzas: Vec<Encoded>,
-    verdict: Verdict,
+    verdict: HomeReply,
 }
 
 impl QueryReply {
     fn of_stanzas(stanzas: Vec<Encoded>) -> QueryReply {
-        QueryReply { stanzas, verdict: Verdict::Done }
+        QueryReply { stanzas, verdict: HomeReply::Done }
     }
 
-    fn of_verdict(verdict: Verdict) -> QueryReply {
+    fn of_verdict(verdict: HomeReply) -> QueryReply {
         QueryReply { stanzas: Vec::new(), verdict }
     }
 }
@@ -262,7 +262,7 @@ impl Accounts {
                 return self.run_query(home, open);
             }
             Ok(ReadResult::Page(stanzas)) => Ok(QueryReply::of_stanzas(stanzas)),
-            Ok(ReadResult::Exported(page)) => Ok(QueryReply::of_verdict(Verdict::Exported(page))),
+            Ok(ReadResult::Exported(page)) => Ok(QueryReply::of_verdict(HomeReply::Exported(page))),
             other => Err(other.err().unwrap_or_else(unreadable)),
         };
         self.finish_query(home, &open, reply);
@@ -281,10 +281,10 @@ impl Accounts {
                     ExportCursor::Archive(at) => return self.read_archive(home, &open, account, ArchiveWanted::ExportAfter(at)),
                     ExportCursor::Reports(at) => return self.read_archive(home, &open, account, ArchiveWanted::Reports(at)),
                 };
-                Ok(QueryReply::of_verdict(Verdict::Exported(page)))
+                Ok(QueryReply::of_verdict(HomeReply::Exported(page)))
             }
             Query::VCard(account) => {
-                Ok(QueryReply::of_verdict(Verdict::VCard(home.shard.sessions.data(account).vcard_for(None, &payloads))))
+                Ok(QueryReply::of_verdict(HomeReply::VCard(home.shard.sessions.data(account).vcard_for(None, &payloads))))
             }
             Query::OfSession(request) | Query::OfNode(request) => {
                 match home.shard.sessions.query(request, &*home.shared.directory, &payloads, home.shared.time) {
@@ -334,11 +334,11 @@ impl Accounts {
             Query::OfSession(request) | Query::OfNode(request) => {
                 QueryReply::of_stanzas(Vec::from_iter(Stanza::Iq(request.iq.clone()).error_reply(&error)))
             }
-            Query::VCard(_) | Query::Export(..) => QueryReply::of_verdict(Verdict::Declined),
+            Query::VCard(_) | Query::Export(..) => QueryReply::of_verdict(HomeReply::Declined),
         });
 
         if let Query::OfNode(_) = query {
-            verdict = stanzas.drain(..).next_back().map_or(Verdict::Unreadable, Verdict::AccountReply);
+            verdict = stanzas.drain(..).next_back().map_or(HomeReply::Unreadable, HomeReply::AccountReply);
         }
 
         let direct =

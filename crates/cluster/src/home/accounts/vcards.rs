@@ -7,7 +7,7 @@ use conclave_xmpp::{BareJid, Fragment, Stanza, ns};
 
 use super::Accounts;
 use super::queries::Query;
-use crate::delivery::answer::Verdict;
+use crate::delivery::answer::HomeReply;
 use crate::home::answers::{Asking, origin};
 use crate::home::context::HomeContext;
 use crate::unsaved::size::RECORD_BYTES;
@@ -26,7 +26,7 @@ impl Accounts {
             Ok(vcard) => return self.set_vcard(home, &request.account, vcard, asking, context),
             Err(error) => Stanza::Iq(request.iq.clone()).error_reply(&error),
         };
-        home.tell(asking, reply.map_or(Verdict::Unreadable, Verdict::AccountReply));
+        home.tell(asking, reply.map_or(HomeReply::Unreadable, HomeReply::AccountReply));
     }
 
     fn set_vcard(
@@ -38,7 +38,7 @@ impl Accounts {
         context: &Context,
     ) {
         if context.disk_full && vcard.is_some() {
-            return home.tell(asking, Verdict::Declined);
+            return home.tell(asking, HomeReply::Declined);
         }
 
         let data = home.speculative_accounts().data(account);
@@ -48,14 +48,14 @@ impl Accounts {
         }
 
         if home.is_overtaken(asking.request) {
-            return home.tell(asking, Verdict::Declined);
+            return home.tell(asking, HomeReply::Declined);
         }
 
         let bytes = vcard.as_ref().map_or(0, |vcard| RECORD_BYTES + vcard.as_str().len());
         let change = SessionChange::VCard(account.clone(), vcard);
         let logged = home.admit_write(asking, bytes, |home| self.change_sessions(home, Some(origin(asking)), change));
         if logged != Ok(true) {
-            home.tell(asking, Verdict::Declined);
+            home.tell(asking, HomeReply::Declined);
         }
     }
 }

@@ -11,7 +11,7 @@ use conclave_xmpp::{BareJid, Feature};
 use super::Accounts;
 use super::decisions::BATCH_BYTES;
 use super::queries::{ArchiveJob, ArchiveWanted, ReadJob, Reader};
-use crate::delivery::answer::Verdict;
+use crate::delivery::answer::HomeReply;
 use crate::home::answers::Asking;
 use crate::home::context::HomeContext;
 use crate::home::deadlines::{Deadlines, NEXT_TICK};
@@ -72,7 +72,7 @@ impl Accounts {
     /// Marks the accounts that have undelivered messages. A retry marks them again, and finds nothing.
     pub fn purge_undelivered(&mut self, home: &mut HomeContext, purged: &Undelivered, asking: Asking<'_>, context: &Context) {
         if !home.has(Feature::DirectWipes) {
-            return home.tell(asking, Verdict::Declined);
+            return home.tell(asking, HomeReply::Declined);
         }
 
         home.advance_time(context.now);
@@ -83,7 +83,7 @@ impl Accounts {
         for accounts in accounts.chunks(MARKS_PER_ENTRY) {
             self.decide(home, |decision| accounts.iter().for_each(|account| decision.purge_undelivered(account, purged)));
         }
-        home.tell(asking, Verdict::Done);
+        home.tell(asking, HomeReply::Done);
     }
 
     /// Returns true if `account` has marks. It then fetches after one search, so that endless retractions cannot hold it up.

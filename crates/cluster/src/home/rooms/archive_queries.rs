@@ -5,7 +5,7 @@ use conclave_xmpp::{Attachment, Condition, Encoded, Session, Stanza, StanzaError
 
 use super::Rooms;
 use super::trashed_messages::trashed_target;
-use crate::delivery::answer::{Answer, Verdict};
+use crate::delivery::answer::{Answer, HomeReply};
 use crate::home::answers::{Asking, direct};
 use crate::home::barrier::Unlogged;
 use crate::home::context::HomeContext;
@@ -82,7 +82,7 @@ impl Rooms {
         }
 
         let bytes = |stanza: Encoded| (direct(session.clone(), at, stanza.for_receiver(session.jid.as_str())), at);
-        let answer = Answer { session: session.id, number, verdict: Verdict::Done };
+        let answer = Answer { session: session.id, number, verdict: HomeReply::Done };
         let unlogged = Unlogged {
             direct: stanzas.into_iter().map(bytes).collect(),
             answers: vec![(answer, at)],
@@ -95,14 +95,14 @@ impl Rooms {
     }
 }
 
-/// Only a search has several stanzas, so a node below feature level 22 never gets [`Verdict::Hits`].
-fn verdict_for_node(stanzas: &[Encoded], query: &Query) -> Verdict {
+/// Only a search has several stanzas, so a node below feature level 22 never gets [`HomeReply::Hits`].
+fn verdict_for_node(stanzas: &[Encoded], query: &Query) -> HomeReply {
     match stanzas {
-        [] => Verdict::Declined,
-        [reply] => Verdict::AccountReply(reply.clone()),
+        [] => HomeReply::Declined,
+        [reply] => HomeReply::AccountReply(reply.clone()),
         page => {
             let written: Vec<_> = page.iter().map(|stanza| stanza.for_receiver(query.room.domain())).collect();
-            Verdict::Hits(written.concat().into())
+            HomeReply::Hits(written.concat().into())
         }
     }
 }

@@ -5,11 +5,11 @@
 //! change, and sends the letter after the commit. If the home crashes in between, the edge retries the request. The next home
 //! finds the change already made, and only creates the letter again.
 
-use conclave_muc::{AbsenceTerms, Change, Effect, Letter, What};
+use conclave_muc::{AbsenceSettings, Change, Effect, Letter, What};
 use conclave_xmpp::{BareJid, Element, Stanza, ns};
 
 use super::Rooms;
-use crate::delivery::answer::Verdict;
+use crate::delivery::answer::HomeReply;
 use crate::home::answers::Asking;
 use crate::home::barrier::Unlogged;
 use crate::home::context::{Commit, HomeContext};
@@ -37,7 +37,7 @@ impl Rooms {
 
         // An edge retries a request until it is answered, and accepts only one answer. So a crash of the home neither loses nor
         // duplicates the letters in an answer.
-        let answer = asking.answer(Verdict::Letters(letters));
+        let answer = asking.answer(HomeReply::Letters(letters));
         home.queue(Unlogged { answers: vec![answer], ..Unlogged::default() });
     }
 }
@@ -48,7 +48,7 @@ pub(super) fn to_mentioned(home: &HomeContext, commit: &Commit) -> Vec<HomeOutpu
     let ShardChange::Room { room, origin, change } = commit.change else { return Vec::new() };
     let Some(room) = home.shard.room(room) else { return Vec::new() };
     let teams = AttachedTeams { teams: &home.shared.directory.teams, room };
-    let terms = AbsenceTerms { teams: &teams, guards_joins: home.shard.backend_settings().guarded_joins.covers(room.jid()) };
+    let terms = AbsenceSettings { teams: &teams, guards_joins: home.shard.backend_settings().guarded_joins.covers(room.jid()) };
 
     let mut letters = Vec::new();
     for routed in commit.applied.frame.iter().flat_map(|frame| &frame.sections).flat_map(|section| &section.effects) {

@@ -9,7 +9,7 @@ use conclave_muc::{Context, Effect, Outcome, RoomRequest, What};
 use conclave_xmpp::{BareJid, Element, Head, Iq, IqKind, Stanza, ns};
 
 use super::Rooms;
-use crate::delivery::answer::Verdict;
+use crate::delivery::answer::HomeReply;
 use crate::delivery::request::{HitsRequest, UnreadRequest};
 use crate::home::answers::Asking;
 use crate::home::context::HomeContext;
@@ -80,6 +80,6 @@ impl Rooms {
             Ok(_) => None,
             Err(refusal) => stanza.error_reply(&refusal.to_error(room)),
         };
-        home.tell(asking, reply.map_or(Verdict::Declined, Verdict::AccountReply));
+        home.tell(asking, reply.map_or(HomeReply::Declined, HomeReply::AccountReply));
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use conclave_accounts::features::push::PushRequest;
 use conclave_muc::change::Announcement;
-use conclave_muc::{AbsenceTerms, Change, ClockTime, Room};
+use conclave_muc::{AbsenceSettings, Change, ClockTime, Room};
 use conclave_xmpp::{BareJid, Jid};
 
 use crate::home::context::HomeContext;
@@ -153,7 +153,7 @@ impl Purpose {
             Purpose::Push => room.members_to_wake().collect(),
             Purpose::Notice => {
                 let teams = AttachedTeams { teams: &home.shared.directory.teams, room };
-                room.members_to_notify(AbsenceTerms { teams: &teams, guards_joins: home.guard(room.jid()).joins })
+                room.members_to_notify(AbsenceSettings { teams: &teams, guards_joins: home.guard(room.jid()).joins })
             }
         }
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use conclave_muc::change::Announcement;
 use conclave_muc::effect::GroupchatMessage;
-use conclave_muc::{AbsenceTerms, Change, ClockTime, Effect, What};
+use conclave_muc::{AbsenceSettings, Change, ClockTime, Effect, What};
 use conclave_xmpp::BareJid;
 use conclave_xmpp::access::Grant;
 
@@ -73,7 +73,7 @@ impl CopyPauses {
     fn send(&mut self, home: &mut HomeContext, room: &BareJid, Talk { message, author }: &Talk) {
         let Some(group) = home.shard.room(room) else { return };
         let teams = AttachedTeams { teams: &home.shared.directory.teams, room: group };
-        let terms = AbsenceTerms { teams: &teams, guards_joins: home.guard(room).joins };
+        let terms = AbsenceSettings { teams: &teams, guards_joins: home.guard(room).joins };
         let Some(mut copies) = group.offline_copies(message, author, terms) else { return };
 
         let directory = &home.shared.directory;

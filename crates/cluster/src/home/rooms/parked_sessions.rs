@@ -7,7 +7,7 @@ use conclave_muc::RelayedIq;
 use conclave_xmpp::{BareJid, Element, Head, Iq, IqKind, Stanza};
 
 use super::Rooms;
-use crate::delivery::answer::Verdict;
+use crate::delivery::answer::HomeReply;
 use crate::delivery::request::RequestKind;
 use crate::home::answers::Asking;
 use crate::home::barrier::Unlogged;
@@ -18,7 +18,7 @@ const NS: &str = "urn:conclave:parked:1";
 /// Builds the request that tells a room's home whether a session is parked.
 ///
 /// The home redirects a parked session's IQs to another session with the same nick. If there is no such session, it answers
-/// [`Verdict::Declined`].
+/// [`HomeReply::Declined`].
 pub fn parking_notice(room: &BareJid, is_parked: bool) -> RequestKind {
     let head = Head { to: Some(room.clone().into()), id: Some("parking".into()), ..Head::default() };
     let payloads = is_parked.then(|| Element::new("parked", NS)).into_iter().collect();
@@ -38,13 +38,13 @@ impl Rooms {
         let session = &asking.request.session;
         let mut rooms = home.shard.rooms_by_session.get(&session.jid).into_iter().flatten();
         if !rooms.any(|room| home.speculative_room(room).shares_nick(session)) {
-            return home.tell(asking, Verdict::Declined);
+            return home.tell(asking, HomeReply::Declined);
         }
 
         self.parked.insert(session.id, asking.at.node());
 
         // This needs no barrier: if this home is deposed, the node tells the next one anyway.
-        home.send_now(Unlogged { answers: vec![asking.answer(Verdict::Done)], ..Unlogged::default() });
+        home.send_now(Unlogged { answers: vec![asking.answer(HomeReply::Done)], ..Unlogged::default() });
     }
 
     /// Lets the session with this id get its IQs again.

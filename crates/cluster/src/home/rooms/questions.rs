@@ -9,7 +9,7 @@ use conclave_muc::RelayedIq;
 use conclave_xmpp::{Attachment, BareJid, Encoded, FullJid, IqKind, Session, Stanza};
 
 use super::Rooms;
-use crate::delivery::answer::{Answer, Verdict};
+use crate::delivery::answer::{Answer, HomeReply};
 use crate::home::barrier::Unlogged;
 use crate::home::context::HomeContext;
 
@@ -164,7 +164,7 @@ impl Rooms {
     /// drops duplicate answers.
     pub(super) fn settle(&mut self, home: &mut HomeContext, settled: impl IntoIterator<Item = Settled>) {
         for Settled { asker, at, number, reply } in settled {
-            let answer = Answer { session: asker.id, number, verdict: reply.map_or(Verdict::Done, Verdict::Reply) };
+            let answer = Answer { session: asker.id, number, verdict: reply.map_or(HomeReply::Done, HomeReply::Reply) };
             let unlogged = Unlogged { answers: vec![(answer, at)], ..Unlogged::default() };
             home.queue(unlogged);
         }

@@ -12,7 +12,7 @@ use conclave_xmpp::{BareJid, Element, Session, Stanza, StanzaError};
 use super::questions::{Settled, bounced_iq};
 use super::trashed_messages::trashed_target;
 use super::{Rooms, budgets, join_requests};
-use crate::delivery::answer::Verdict;
+use crate::delivery::answer::HomeReply;
 use crate::delivery::request::Request;
 use crate::home::Notice;
 use crate::home::accounts::{Accounts, Decided, LinkNote};
@@ -215,7 +215,7 @@ impl Rooms {
                 let question =
                     Effect::to_session(&iq.asked, What::Relayed { stanza: iq.stanza.clone(), sender: iq.sender.clone() });
                 let (is_new, given_up) = self.questions.ask(room, iq, request.number, at);
-                let answer = asking.answer(Verdict::Relayed);
+                let answer = asking.answer(HomeReply::Relayed);
                 let question = is_new.then_some(question).into_iter().collect();
                 let asker = Some((request.session.clone(), at));
                 home.queue(Unlogged {

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, VecDeque};
 use conclave_xmpp::BareJid;
 
 use super::Rooms;
-use crate::delivery::answer::Verdict;
-use crate::delivery::trash::{TrashAnswer, TrashLine, TrashOutcome, TrashRequest};
+use crate::delivery::answer::HomeReply;
+use crate::delivery::trash::{TrashAnswer, TrashedRoomRow, TrashOutcome, TrashRequest};
 use crate::erasure::TrashBounds;
 use crate::home::answers::Asking;
 use crate::home::context::HomeContext;
@@ -93,7 +93,7 @@ impl Rooms {
                 }
             }
         }
-        home.tell(asking, Verdict::Trash(Box::new(answer)));
+        home.tell(asking, HomeReply::Trash(Box::new(answer)));
     }
 
     fn restore(&mut self, home: &mut HomeContext, id: u64) -> TrashOutcome {
@@ -159,9 +159,9 @@ impl Rooms {
     }
 }
 
-fn line(home: &HomeContext, id: u64, TrashedRoom { room, end }: &TrashedRoom) -> TrashLine {
+fn line(home: &HomeContext, id: u64, TrashedRoom { room, end }: &TrashedRoom) -> TrashedRoomRow {
     let left_ms = home.shared.cutoffs.left_ms(end.since, home.shared.clock);
-    TrashLine { id, room: room.jid().clone(), end: end.clone(), archive: room.archive(), left_ms }
+    TrashedRoomRow { id, room: room.jid().clone(), end: end.clone(), archive: room.archive(), left_ms }
 }
 
 /// The rooms of one payer, the oldest first.

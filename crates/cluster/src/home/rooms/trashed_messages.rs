@@ -1,7 +1,7 @@
 //! A purge searches and retracts in the rooms of the trash too. Otherwise an undo would bring the purged messages back.
 
 use conclave_muc::service_request::trash_id;
-use conclave_muc::{AbsenceTerms, Change, Context, Effect, Outcome, RoomRequest};
+use conclave_muc::{AbsenceSettings, Change, Context, Effect, Outcome, RoomRequest};
 use conclave_xmpp::{Condition, Stanza, StanzaError};
 
 use super::{Rooms, ToRoom};
@@ -59,7 +59,7 @@ impl Rooms {
                 }
 
                 let teams = AttachedTeams { teams: &home.shared.directory.teams, room: &room };
-                let terms = AbsenceTerms { teams: &teams, guards_joins: home.shard.backend_settings().guarded_joins.covers(jid) };
+                let terms = AbsenceSettings { teams: &teams, guards_joins: home.shard.backend_settings().guarded_joins.covers(jid) };
                 let letters = room.copies_of_purge(&change, context.now, terms);
 
                 self.trash.propose(home, TrashChange::Edit { id, room: jid.clone(), change: change.into() });

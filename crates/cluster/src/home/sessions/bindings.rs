@@ -5,7 +5,7 @@ use conclave_accounts::{SessionChange, SessionRequest};
 use conclave_xmpp::{Session, Timestamp};
 
 use super::Sessions;
-use crate::delivery::answer::Verdict;
+use crate::delivery::answer::HomeReply;
 use crate::delivery::frame::Direct;
 use crate::gateway;
 use crate::home::accounts::Accounts;
@@ -30,7 +30,7 @@ impl Sessions {
             SessionRequest::Bind { session, .. }
                 if gateway::is_own(&session.jid) && accounts.gateway(home).is_some_and(|holder| holder != *session) =>
             {
-                return home.tell(asking, Verdict::Replaced);
+                return home.tell(asking, HomeReply::Replaced);
             }
             SessionRequest::Bind { attachment, .. } | SessionRequest::Rebind { attachment, .. } => *attachment = at,
             SessionRequest::Unbind { .. } | SessionRequest::Presence { .. } | SessionRequest::Resumable { .. } => {}
@@ -45,10 +45,10 @@ impl Sessions {
             }
             Ok(Some(change)) => _ = accounts.change_sessions(home, Some(origin(asking)), change),
             Ok(None) => home.done(asking),
-            Err(SessionRefusal::TooMany) => home.tell(asking, Verdict::TooManySessions),
-            Err(SessionRefusal::Behind(id)) => home.tell(asking, Verdict::Behind(id)),
-            Err(SessionRefusal::Expired) => home.tell(asking, Verdict::Missed),
-            Err(SessionRefusal::Replaced) => home.tell(asking, Verdict::Replaced),
+            Err(SessionRefusal::TooMany) => home.tell(asking, HomeReply::TooManySessions),
+            Err(SessionRefusal::Behind(id)) => home.tell(asking, HomeReply::Behind(id)),
+            Err(SessionRefusal::Expired) => home.tell(asking, HomeReply::Missed),
+            Err(SessionRefusal::Replaced) => home.tell(asking, HomeReply::Replaced),
         }
     }
 

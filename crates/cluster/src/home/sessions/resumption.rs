@@ -7,7 +7,7 @@ use conclave_muc::{Change, OwnDomains};
 use conclave_xmpp::Session;
 
 use super::Sessions;
-use crate::delivery::answer::Verdict;
+use crate::delivery::answer::HomeReply;
 use crate::delivery::request::{RequestKind, Resume};
 use crate::gateway;
 use crate::home::answers::Asking;
@@ -53,10 +53,10 @@ impl Sessions {
         if is_moving {
             self.propose_move(home, asking, next);
         } else if holder != Some(next) {
-            return home.tell(asking, Verdict::Moved);
+            return home.tell(asking, HomeReply::Moved);
         }
 
-        let answer = asking.answer(Verdict::Missed);
+        let answer = asking.answer(HomeReply::Missed);
         let unlogged =
             Unlogged { answers: vec![answer], catching_up: Some((session.clone(), resume.after)), ..Unlogged::default() };
         if is_moving {
@@ -113,8 +113,8 @@ impl Sessions {
 
 /// Builds the answer to [`RequestKind::Resume`]. It holds the stanzas sent to the session after log index `after`. The home calls
 /// this once it has proof that it still leads.
-pub(in crate::home) fn caught_up(shard: &Shard, session: &Session, after: u64, domains: &OwnDomains) -> Verdict {
+pub(in crate::home) fn caught_up(shard: &Shard, session: &Session, after: u64, domains: &OwnDomains) -> HomeReply {
     let has_client = !domains.is_remote(&session.jid) && !gateway::is_own(&session.jid);
     let stanzas = shard.replay(session, after, has_client);
-    stanzas.map_or(Verdict::Missed, |stanzas| Verdict::CaughtUp { upto: shard.applied(), stanzas })
+    stanzas.map_or(HomeReply::Missed, |stanzas| HomeReply::CaughtUp { upto: shard.applied(), stanzas })
 }

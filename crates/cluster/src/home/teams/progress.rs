@@ -5,7 +5,7 @@ use conclave_muc::Affiliation;
 
 use super::Reconciliation;
 use super::agenda::Target;
-use crate::delivery::answer::Verdict;
+use crate::delivery::answer::HomeReply;
 use crate::delivery::teams::{REMAINING_MAX, RemainingAffiliation, TeamProgress, TeamQuery, Unfit};
 use crate::home::answers::Asking;
 use crate::home::context::HomeContext;
@@ -20,7 +20,7 @@ impl Reconciliation {
             progress.unfit = team.map(|team| self.unfit_of(team)).unwrap_or_default();
             progress.remaining = remaining(home, query);
         }
-        home.tell(asking, Verdict::Teams(Box::new(progress)));
+        home.tell(asking, HomeReply::Teams(Box::new(progress)));
     }
 
     /// A member's contacts and bookmarks count for each of its groups that gives any, because all share its lists.

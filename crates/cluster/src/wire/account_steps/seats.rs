@@ -1,7 +1,7 @@
 //! The seats of a session in remote rooms.
 
 use conclave_accounts::features::remote_rooms::{
-    Cursor, HeldLine, OwnLine, Repair, RepairStep, RoomPassword, SeatAbroad, SeatChange, SeatStage,
+    Cursor, HeldMessage, OwnMessage, Repair, RepairStep, RoomPassword, SeatAbroad, SeatChange, SeatStage,
 };
 use conclave_meta::Undecodable;
 use conclave_xmpp::{BareJid, Encoded, Jid, StanzaName, Timestamp};
@@ -76,22 +76,22 @@ pub(super) fn decode_change(change: Option<proto::seat_change::Change>) -> Decod
     })
 }
 
-pub(super) fn encode_line(line: &HeldLine) -> proto::HeldLine {
+pub(super) fn encode_line(line: &HeldMessage) -> proto::HeldLine {
     proto::HeldLine { room: line.room.to_string(), id: line.id.as_deref().map(str::to_owned), message: line.stanza.rest.clone() }
 }
 
-pub(super) fn decode_line(line: proto::HeldLine) -> HeldLine {
+pub(super) fn decode_line(line: proto::HeldLine) -> HeldMessage {
     let stanza = Encoded { name: StanzaName::Message, rest: line.message };
-    HeldLine { room: BareJid::from_stored(&line.room), id: line.id.map(Into::into), stanza }
+    HeldMessage { room: BareJid::from_stored(&line.room), id: line.id.map(Into::into), stanza }
 }
 
-fn encode_own_line(line: &OwnLine) -> proto::OwnLine {
+fn encode_own_line(line: &OwnMessage) -> proto::OwnLine {
     proto::OwnLine { id: line.id.to_string(), message: line.stanza.rest.clone(), sent_ms: line.sent, is_refused: line.is_refused }
 }
 
-fn decode_own_line(line: proto::OwnLine) -> OwnLine {
+fn decode_own_line(line: proto::OwnLine) -> OwnMessage {
     let stanza = Encoded { name: StanzaName::Message, rest: line.message };
-    OwnLine { id: line.id.into(), stanza, sent: line.sent_ms, is_refused: line.is_refused }
+    OwnMessage { id: line.id.into(), stanza, sent: line.sent_ms, is_refused: line.is_refused }
 }
 
 fn encode_repair(repair: &Repair) -> proto::Repair {

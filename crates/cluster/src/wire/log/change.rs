@@ -409,13 +409,13 @@ fn decode_date(date: proto::MembershipDate) -> change::MembershipDate {
     change::MembershipDate { jid: BareJid::from_stored(&date.jid), since: date.since_ms.map(Timestamp) }
 }
 
-fn encode_remote(line: Option<&change::RemoteLine>, level: u32) -> Option<proto::RemoteLine> {
+fn encode_remote(line: Option<&change::RemoteMessage>, level: u32) -> Option<proto::RemoteLine> {
     let line = line.filter(|_| Feature::RemoteDuplicates.exists_at(level))?;
     Some(proto::RemoteLine { digest: line.digest.to_string(), stream: line.stream })
 }
 
-fn decode_remote(line: proto::RemoteLine) -> change::RemoteLine {
-    change::RemoteLine { digest: line.digest.into(), stream: line.stream }
+fn decode_remote(line: proto::RemoteLine) -> change::RemoteMessage {
+    change::RemoteMessage { digest: line.digest.into(), stream: line.stream }
 }
 
 fn encode_private(private: &change::Private, level: u32) -> proto::Private {

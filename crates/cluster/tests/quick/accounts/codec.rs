@@ -11,7 +11,7 @@ use conclave_accounts::features::pending::{Fallback, Pending, PendingChange, Quo
 use conclave_accounts::features::pep::{Access, Item, LastItem, NodeConfig, Payload};
 use conclave_accounts::features::push::PushRegistration;
 use conclave_accounts::features::remote_rooms::{
-    Cursor, HeldLine, KnownOccupant, OwnLine, OwnPresence, Repair, RepairStep, RoomPassword, RoomView, SeatAbroad, SeatChange,
+    Cursor, HeldMessage, KnownOccupant, OwnMessage, OwnPresence, Repair, RepairStep, RoomPassword, RoomView, SeatAbroad, SeatChange,
     SeatStage, ViewChange,
 };
 use conclave_accounts::features::roster::Contact;
@@ -176,8 +176,8 @@ fn seat(d: &mut Dice) -> SeatAbroad {
     }
 }
 
-fn own_line(d: &mut Dice) -> OwnLine {
-    OwnLine { id: d.text(), stanza: d.stanza(StanzaName::Message), sent: d.number(), is_refused: d.flag() }
+fn own_line(d: &mut Dice) -> OwnMessage {
+    OwnMessage { id: d.text(), stanza: d.stanza(StanzaName::Message), sent: d.number(), is_refused: d.flag() }
 }
 
 fn repair(d: &mut Dice) -> Repair {
@@ -209,8 +209,8 @@ fn repair(d: &mut Dice) -> Repair {
     }
 }
 
-fn held_line(d: &mut Dice) -> HeldLine {
-    HeldLine { room: d.bare(), id: d.some(Dice::text), stanza: d.stanza(StanzaName::Message) }
+fn held_line(d: &mut Dice) -> HeldMessage {
+    HeldMessage { room: d.bare(), id: d.some(Dice::text), stanza: d.stanza(StanzaName::Message) }
 }
 
 fn known_occupant(d: &mut Dice) -> KnownOccupant {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use conclave_accounts::features::wipes::Undelivered;
 use conclave_accounts::files::{FileAction, FileContent, FileId, FileRecords, TrashCause};
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_xmpp::upload::{NAMESPACE, UploadTerms};
+use conclave_xmpp::upload::{NAMESPACE, UploadSettings};
 use conclave_xmpp::{Feature, Timestamp, ns};
 
 use super::world::{World, account, after_each_step};
@@ -15,7 +15,7 @@ fn with_uploads() -> World {
     let mut world = World::with(&["ann/1", "cat/1"]);
     let url = Some("https://o/files".to_owned());
     Arc::make_mut(&mut world.context.service).uploads =
-        UploadTerms { url, key: [7; 32], file_bytes_max: 9, ..Default::default() };
+        UploadSettings { url, key: [7; 32], file_bytes_max: 9, ..Default::default() };
     world
 }
 

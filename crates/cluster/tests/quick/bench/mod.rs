@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use conclave_cluster::delivery::EncodedFrame;
-use conclave_cluster::delivery::answer::{Answer, Verdict};
+use conclave_cluster::delivery::answer::{Answer, HomeReply};
 use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::feed::{self, EventsInMemory};
 use conclave_cluster::home::{Consulting, Counting, HomeOutput, HomeSettings, Job, JobResult, Notice};
@@ -394,8 +394,8 @@ pub fn sent(frame: &Frame) -> Vec<String> {
         Effect::Seat(_) => Vec::new(),
     };
     let reply = |answer: &Answer| match &answer.verdict {
-        Verdict::Reply(reply) => vec![format!("{reply:?}")],
-        Verdict::Letters(letters) => letters.iter().map(|letter| format!("letter: {}", told(letter))).collect(),
+        HomeReply::Reply(reply) => vec![format!("{reply:?}")],
+        HomeReply::Letters(letters) => letters.iter().map(|letter| format!("letter: {}", told(letter))).collect(),
         _ => Vec::new(),
     };
     let effects = frame.sections.iter().flat_map(|section| &section.effects).flat_map(|routed| stanza(&routed.effect));

@@ -1,6 +1,6 @@
 //! How the backend's settings get from meta into a shard.
 
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::home::JobResult;
 use conclave_cluster::shard::restore::with_archive;
@@ -39,7 +39,7 @@ fn a_change_is_logged_once_the_leader_of_meta_has_confirmed_it() {
 
     assert_eq!(note(&mut bench, new.clone()), QUESTION);
     assert!(note(&mut bench, new.clone()).is_empty(), "one question at a time");
-    assert_eq!(verdict(&mut bench, RequestKind::BackendSettings), Verdict::Declined);
+    assert_eq!(verdict(&mut bench, RequestKind::BackendSettings), HomeReply::Declined);
 
     confirm(&mut bench, epoch, None);
     let time = bench.context.now;
@@ -49,7 +49,7 @@ fn a_change_is_logged_once_the_leader_of_meta_has_confirmed_it() {
     bench.restart();
     bench.commit_all();
     bench.ask_each("ann", [say("unseen")]);
-    assert_eq!(verdict(&mut bench, RequestKind::BackendSettings), Verdict::BackendSettings(Box::new(new)));
+    assert_eq!(verdict(&mut bench, RequestKind::BackendSettings), HomeReply::BackendSettings(Box::new(new)));
     assert_eq!(read_on(&mut bench, &mut cursor), ["changed to 0 kinds"]);
 }
 

@@ -1,6 +1,6 @@
 //! Held requests keep their order, and run at most once.
 
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::{RequestKind, Resume};
 use conclave_meta::Incarnation;
 
@@ -67,7 +67,7 @@ fn a_resumption_does_not_wait_for_the_backend() {
 
     let resume = Resume { moves: 1, after: bench.index, of_account: false, revision: 1 };
     are([bench.put_by(there, session("bob"), RequestKind::Resume(resume)), bench.commit_all()].concat(), &[WAIT, WAIT]);
-    assert!(matches!(bench.last_frame.answers[0].verdict, Verdict::CaughtUp { .. }));
+    assert!(matches!(bench.last_frame.answers[0].verdict, HomeReply::CaughtUp { .. }));
 
     // The client resends what was not acknowledged.
     let context = bench.context.clone();

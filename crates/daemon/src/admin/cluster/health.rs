@@ -3,11 +3,11 @@
 use conclave_meta::survival::{Fault, NodeFault};
 use conclave_meta::wholeness::BEHIND_MAX;
 
-use super::{ClusterHealth, ClusterStatus, GroupLine, NodeLine, named};
+use super::{ClusterHealth, ClusterStatus, RaftGroupRow, NodeRow, named};
 
 impl ClusterStatus {
     /// Builds a status, and derives the health from the nodes and groups.
-    pub fn new(cluster: String, told_by: u32, feature_level: u32, nodes: Vec<NodeLine>, groups: Vec<GroupLine>) -> ClusterStatus {
+    pub fn new(cluster: String, told_by: u32, feature_level: u32, nodes: Vec<NodeRow>, groups: Vec<RaftGroupRow>) -> ClusterStatus {
         let mut status = ClusterStatus { cluster, told_by, feature_level, nodes, groups, ..ClusterStatus::default() };
         status.gateway = status.nodes.iter().find(|line| line.gateway().is_some() && !line.is_away()).map(|line| line.node);
         status.prefer_no_held_down_node();
@@ -34,7 +34,7 @@ impl ClusterStatus {
 
     /// Whether every group has a leader that responded to the status request.
     pub fn are_leaders_heard(&self) -> bool {
-        self.groups.iter().all(GroupLine::is_led)
+        self.groups.iter().all(RaftGroupRow::is_led)
     }
 
     /// The alarms of all nodes, as they appear in `reasons`.

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_node::accounts::source_health::LoginProbe;
 
-use super::{ClusterStatus, NodeLine};
+use super::{ClusterStatus, NodeRow};
 
 /// The alarms by which an older node says that logins fail.
 const LOGIN_ALARMS: [&str; 2] = ["ldap_failing", "issuer_failing"];
 
-impl NodeLine {
+impl NodeRow {
     /// `None` unless the node serves and has answered.
     pub fn login_probe(&self) -> Option<LoginProbe> {
         let figures = self.figures.as_ref().filter(|_| self.serves())?;

@@ -6,11 +6,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::units::bytes;
-use super::{ClusterStatus, GroupLine, NodeLine, NodeStands, named};
+use super::{ClusterStatus, RaftGroupRow, NodeRow, NodeStands, named};
 
 /// A change of the nodes of one shard.
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
-pub struct MoveLine {
+pub struct MoveRow {
     /// The number of the shard.
     pub shard: u16,
     /// Its nodes before the move.
@@ -52,15 +52,15 @@ pub enum AwaitedMoves {
     All,
 }
 
-impl MoveLine {
+impl MoveRow {
     /// `nodes` report the old replicas that stay until the new ones are verified.
-    pub fn of(planned: &PlannedMove, nodes: &[NodeLine]) -> MoveLine {
+    pub fn of(planned: &PlannedMove, nodes: &[NodeRow]) -> MoveRow {
         let obstacle = match planned.stage {
             MoveStage::Blocked(obstacle) => Some(obstacle.into()),
             MoveStage::Begun => awaited_scrub(planned, nodes),
             MoveStage::Due | MoveStage::Waiting => None,
         };
-        MoveLine {
+        MoveRow {
             shard: planned.shard,
             from: planned.from.clone(),
             to: planned.to.clone(),
@@ -85,7 +85,7 @@ impl From<Obstacle> for MoveObstacle {
     }
 }
 
-fn awaited_scrub(planned: &PlannedMove, nodes: &[NodeLine]) -> Option<MoveObstacle> {
+fn awaited_scrub(planned: &PlannedMove, nodes: &[NodeRow]) -> Option<MoveObstacle> {
     let mut awaited = nodes.iter().flat_map(|line| &line.inventory).flat_map(|inventory| &inventory.awaited);
     let old = awaited.find(|old| old.shard == u32::from(planned.shard) && planned.from.contains(&old.node))?;
 
@@ -136,14 +136,14 @@ impl ClusterStatus {
         let lacks_space =
             |obstacle: &MoveObstacle| [Obstacle::NoSpace, Obstacle::ArchiveLimit].map(Obstacle::name).contains(&&*obstacle.name);
 
-        let mut obstacles = self.awaited(awaited).filter_map(MoveLine::lasting_obstacle);
+        let mut obstacles = self.awaited(awaited).filter_map(MoveRow::lasting_obstacle);
         is_at_rest && obstacles.any(|obstacle| all_serve || lacks_space(obstacle))
     }
 
     /// Whether no replica moves or waits to move.
     pub fn are_replicas_placed(&self) -> bool {
         // The list of moves has neither meta nor a shard that is being created.
-        self.moves_pending == 0 && !self.groups.iter().any(GroupLine::is_moving)
+        self.moves_pending == 0 && !self.groups.iter().any(RaftGroupRow::is_moving)
     }
 
     /// Says which replicas or homes are not yet on their nodes. A home whose preferred node is held down does not count.
@@ -158,14 +158,14 @@ impl ClusterStatus {
     }
 
     /// Whether `group` waits for its turn to get the replica with which it would survive a stop.
-    pub(crate) fn is_about_to_grow(&self, group: &GroupLine) -> bool {
-        let grows = |line: &MoveLine| {
+    pub(crate) fn is_about_to_grow(&self, group: &RaftGroupRow) -> bool {
+        let grows = |line: &MoveRow| {
             Some(line.shard) == group.shard && line.lasting_obstacle().is_none() && line.to.len() >= line.from.len()
         };
         group.voters.len() < REPLICAS && self.moves.iter().any(grows)
     }
 
-    fn awaited(&self, awaited: AwaitedMoves) -> impl Iterator<Item = &MoveLine> {
+    fn awaited(&self, awaited: AwaitedMoves) -> impl Iterator<Item = &MoveRow> {
         self.moves.iter().filter(move |line| line.needed || awaited == AwaitedMoves::All)
     }
 
@@ -177,7 +177,7 @@ impl ClusterStatus {
     }
 }
 
-fn shards_of<'a>(moves: impl Iterator<Item = &'a MoveLine>) -> Vec<Option<u16>> {
+fn shards_of<'a>(moves: impl Iterator<Item = &'a MoveRow>) -> Vec<Option<u16>> {
     let mut shards: Vec<Option<u16>> = moves.map(|line| Some(line.shard)).collect();
     shards.sort_unstable();
     shards.dedup();

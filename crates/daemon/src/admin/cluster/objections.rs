@@ -3,7 +3,7 @@
 use conclave_meta::survival::{Action, AfterDrain, NodePhase, Objection};
 
 use super::health::describe_adoption;
-use super::{ClusterStatus, GroupLine, named};
+use super::{ClusterStatus, RaftGroupRow, named};
 
 impl ClusterStatus {
     /// Why a node cannot be stopped safely. Empty if it can.
@@ -70,7 +70,7 @@ impl ClusterStatus {
         let without_quorum = objections.iter().find(|objection| matches!(objection, Objection::NoQuorum(_)));
         let without_quorum = without_quorum.map(Objection::groups).unwrap_or_default();
         let its_groups = self.groups.iter().filter(|group| group.voters.contains(&node));
-        let waiting: Vec<&GroupLine> =
+        let waiting: Vec<&RaftGroupRow> =
             its_groups.filter(|group| group.is_moving() || without_quorum.contains(&group.shard)).collect();
 
         let awaited = self.nodes.iter().filter(|line| line.node != node && waiting.iter().any(|group| group.has(line.node)));

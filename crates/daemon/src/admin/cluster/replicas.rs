@@ -4,7 +4,7 @@ use conclave_meta::wholeness::{GroupReplicas, Wholeness};
 use conclave_node::shards::inventory::{Gaps, NodeInventory};
 
 use super::units::{bytes, span};
-use super::{ClusterStatus, GroupLine, NodeLine, named};
+use super::{ClusterStatus, RaftGroupRow, NodeRow, named};
 
 pub struct NodeProgress {
     pub node: u32,
@@ -18,12 +18,12 @@ pub struct NodeProgress {
 
 impl ClusterStatus {
     /// Whether the replica of `group` on `node` is whole. The health and all commands that wait or stop ask this.
-    pub fn wholeness(&self, group: &GroupLine, node: u32) -> Wholeness {
+    pub fn wholeness(&self, group: &RaftGroupRow, node: u32) -> Wholeness {
         self.replicas(group).wholeness(node)
     }
 
-    pub(super) fn replicas(&self, group: &GroupLine) -> GroupReplicas {
-        let report = |line: &NodeLine| Some((line.node, line.inventory.as_ref()?.report(group.shard?)));
+    pub(super) fn replicas(&self, group: &RaftGroupRow) -> GroupReplicas {
+        let report = |line: &NodeRow| Some((line.node, line.inventory.as_ref()?.report(group.shard?)));
         GroupReplicas {
             committed: group.committed.unwrap_or(0),
             unstored: group.behind.iter().map(|behind| (behind.node, behind.entries)).collect(),
@@ -72,18 +72,18 @@ impl ClusterStatus {
 
     /// How far each running node has come in making its replicas whole.
     pub fn progress(&self) -> Vec<NodeProgress> {
-        let of_node = |line: &NodeLine| {
+        let of_node = |line: &NodeRow| {
             let with_state = self.groups_where(line.node, |replica| matches!(replica, Wholeness::Whole | Wholeness::Fetching));
             let inventory = line.inventory.as_ref()?;
             let steps = inventory.fetched_bytes + inventory.handover_steps + with_state.len() as u64;
             Some(NodeProgress { node: line.node, snapshot_of: None, steps, fetching_since_ms: line.fetching_since_ms() })
         };
-        self.nodes.iter().filter_map(of_node).chain(self.nodes.iter().flat_map(NodeLine::snapshot_progress)).collect()
+        self.nodes.iter().filter_map(of_node).chain(self.nodes.iter().flat_map(NodeRow::snapshot_progress)).collect()
     }
 
     /// Names the shards of which `node` may have the only whole replica; `None` if there are none.
     pub fn only_whole_at(&self, node: u32) -> Option<String> {
-        let others_fetch = |group: &&GroupLine| {
+        let others_fetch = |group: &&RaftGroupRow| {
             let others = group.voters.iter().filter(|voter| **voter != node);
             let others: Vec<Wholeness> = others.map(|voter| self.wholeness(group, *voter)).collect();
             let may_lack_data = |replica: &Wholeness| matches!(replica, Wholeness::Fetching | Wholeness::Loading);
@@ -94,7 +94,7 @@ impl ClusterStatus {
         (!shards.is_empty()).then(|| named(&shards))
     }
 
-    fn needs_leftovers(&self, group: &GroupLine, node: u32) -> bool {
+    fn needs_leftovers(&self, group: &RaftGroupRow, node: u32) -> bool {
         let Some(shard) = group.shard else { return false };
         let may_have_some = self.nodes.iter().any(|line| line.node == node && line.may_have_leftovers(shard, group));
         let mut voters = self.nodes.iter().filter(|line| group.voters.contains(&line.node));
@@ -103,7 +103,7 @@ impl ClusterStatus {
     }
 
     /// The warning about gaps that hold up no command.
-    pub(super) fn gap_warning(&self, line: &NodeLine) -> Option<String> {
+    pub(super) fn gap_warning(&self, line: &NodeRow) -> Option<String> {
         let lost = shards_with(line.inventory.as_ref()?, |gaps| gaps.archive_lost)?;
         let replaced: Vec<String> =
             self.nodes.iter().filter(|line| line.absent).map(|line| format!("node {}", line.node)).collect();
@@ -122,7 +122,7 @@ impl ClusterStatus {
     }
 }
 
-impl NodeLine {
+impl NodeRow {
     /// It names no process, so a node that crashes in each install makes no progress.
     fn snapshot_progress(&self) -> impl Iterator<Item = NodeProgress> {
         let snapshots = self.inventory.iter().flat_map(|inventory| &inventory.snapshots);
@@ -139,7 +139,7 @@ impl NodeLine {
     }
 
     /// Whether the node may have data of a shard from before a repair or a move.
-    fn may_have_leftovers(&self, shard: u16, group: &GroupLine) -> bool {
+    fn may_have_leftovers(&self, shard: u16, group: &RaftGroupRow) -> bool {
         let cannot_tell = self.absent || self.is_away() && !group.has(self.node);
         cannot_tell || self.inventory.as_ref().is_some_and(|inventory| inventory.leftovers.contains(&shard.into()))
     }

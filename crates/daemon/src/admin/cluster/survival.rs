@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::health::have;
-use super::{ClusterStatus, GroupLine, NodeLine, NodeStands, named};
+use super::{ClusterStatus, RaftGroupRow, NodeRow, NodeStands, named};
 
 /// The further failures after which all rooms and accounts would still be served.
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug, Default)]
@@ -51,7 +51,7 @@ impl ClusterStatus {
         Survival { nodes: nodes.try_into().unwrap_or(0), zone, machine: machines.any_may_fail(&groups), summary }
     }
 
-    fn domains(&self, name: fn(&NodeLine) -> &Option<String>) -> FailureDomains {
+    fn domains(&self, name: fn(&NodeRow) -> &Option<String>) -> FailureDomains {
         let joined = self.nodes.iter().filter(|line| line.stands != NodeStands::Invited);
         FailureDomains::of(joined.map(|line| (line.node, name(line).clone())))
     }
@@ -61,7 +61,7 @@ impl ClusterStatus {
         let mut warnings = Vec::from_iter(self.zone_warning());
 
         for (machine, nodes) in self.domains(|line| &line.machine).named {
-            let votes = |group: &GroupLine| group.voters.iter().filter(|voter| nodes.contains(voter)).count();
+            let votes = |group: &RaftGroupRow| group.voters.iter().filter(|voter| nodes.contains(voter)).count();
             let stopped = self.groups.iter().filter(|group| votes(group) > 1 && votes(group) * 2 >= group.voters.len());
             let stopped: Vec<Option<u16>> = stopped.map(|group| group.shard).collect();
             if !stopped.is_empty() {
@@ -149,7 +149,7 @@ mod tests {
 
     /// `zones` has one character per node: its zone, or `-` for no zone. The node of a capital letter is down and absent.
     fn status(zones: &str, voters: &[u32]) -> ClusterStatus {
-        let nodes = (1..).zip(zones.chars()).map(|(node, zone)| NodeLine {
+        let nodes = (1..).zip(zones.chars()).map(|(node, zone)| NodeRow {
             zone: zone.is_alphabetic().then(|| zone.to_lowercase().to_string()),
             absent: zone.is_uppercase(),
             ..fixtures::node(node, if zone.is_uppercase() { NodeStands::Down } else { NodeStands::Serving })

@@ -2,7 +2,7 @@ use super::*;
 use crate::fixtures;
 
 #[track_caller]
-fn check(nodes: &[NodeLine], groups: &[GroupLine], health: ClusterHealth, reasons: &[&str]) {
+fn check(nodes: &[NodeRow], groups: &[RaftGroupRow], health: ClusterHealth, reasons: &[&str]) {
     let status = ClusterStatus::new("c".to_owned(), 1, 1, nodes.to_vec(), groups.to_vec());
     assert_eq!(status.health, health);
     assert_eq!(status.reasons, reasons);
@@ -39,12 +39,12 @@ fn health_is_as_bad_as_its_worst_reason() {
          recover the data of the other nodes with `conclave backup salvage`",
     ];
     check(&one_down, &homeless, Unavailable, &reasons);
-    let unheard = GroupLine { committed: None, applied: None, ..well.clone() };
+    let unheard = RaftGroupRow { committed: None, applied: None, ..well.clone() };
     let reasons = [
         "meta has no reachable leader; check that a majority of the replicas is running",
         "the cluster has only two nodes and loses quorum if either fails; add a third node to tolerate one failure",
     ];
-    check(&[node(1, Serving), node(2, Serving)], &[GroupLine { voters: vec![1, 2], ..unheard }], Unavailable, &reasons);
+    check(&[node(1, Serving), node(2, Serving)], &[RaftGroupRow { voters: vec![1, 2], ..unheard }], Unavailable, &reasons);
     check(&[node(1, Serving)], &[group(Some(0), Some(1), &[1], &[])], Healthy, &[]);
 }
 

@@ -4,7 +4,7 @@
 use conclave_meta::survival::{ClusterView, GroupView, NodePhase, NodeView};
 use conclave_node::telemetry::alarms::Alarm;
 
-use super::{ClusterStatus, GroupLine, NodeLine, NodeStands};
+use super::{ClusterStatus, RaftGroupRow, NodeRow, NodeStands};
 
 impl ClusterStatus {
     pub fn view(&self) -> ClusterView {
@@ -15,7 +15,7 @@ impl ClusterStatus {
         }
     }
 
-    fn group_view(&self, group: &GroupLine) -> GroupView {
+    fn group_view(&self, group: &RaftGroupRow) -> GroupView {
         let replicas = self.replicas(group);
         let holders = self.nodes.iter().map(|line| line.node).filter(|node| group.has(*node));
 
@@ -31,7 +31,7 @@ impl ClusterStatus {
     }
 }
 
-impl NodeLine {
+impl NodeRow {
     pub(super) fn view(&self) -> NodeView {
         let score = self.figures.as_ref().and_then(|figures| figures.score.as_ref());
         let phase = match self.stands {

@@ -7,7 +7,7 @@ use conclave_streams::tls::days_or_hours;
 use conclave_xmpp::Timestamp;
 
 use super::units::{DAY, HOUR, bytes};
-use super::{ClusterStatus, NodeFigures, NodeLine, NodeStands};
+use super::{ClusterStatus, NodeFigures, NodeRow, NodeStands};
 
 /// The status warns when the last backup is this many seconds old: a daily backup is then two hours overdue.
 const BACKUP_AGE_MAX: u64 = 26 * HOUR;
@@ -63,7 +63,7 @@ impl ClusterStatus {
     }
 
     /// Collects the `texts` of all nodes. Each distinct text is listed once, with the nodes that reported it.
-    pub(super) fn by_text(&self, texts: impl Fn(&NodeLine, &NodeFigures) -> Vec<String>) -> Vec<String> {
+    pub(super) fn by_text(&self, texts: impl Fn(&NodeRow, &NodeFigures) -> Vec<String>) -> Vec<String> {
         let mut said: Vec<(String, Vec<String>)> = Vec::new();
         for line in &self.nodes {
             for text in line.figures.iter().flat_map(|figures| texts(line, figures)) {

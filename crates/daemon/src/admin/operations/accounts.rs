@@ -21,13 +21,13 @@ use tracing::info;
 use super::import_export::with_retries;
 use super::deletions::UserDel;
 use super::in_time;
-use super::suspensions::{AccountLine, UserLines};
+use super::suspensions::{AccountRow, UserRows};
 use crate::admin::api::calls::{Call, Verb};
 use crate::admin::api::reply::Cursor;
 use crate::admin::api::schema::{AccountName, After, JidPrefix, NamePart, Password};
 use crate::admin::pages::{page, row};
 use crate::admin::prefix::Prefix;
-use crate::admin::rooms::{Rooms, UserRoomLine};
+use crate::admin::rooms::{Rooms, UserRoomRow};
 use crate::admin::{
     AdminContext, AdminError, AdminResult, Audit, Done, Effect, Exported, LIST_MAX, Operation, Page, Query, Reason,
 };
@@ -190,12 +190,12 @@ pub struct UserRooms {
 }
 
 impl Query for UserRooms {
-    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<UserRoomLine>> {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<UserRoomRow>> {
         let node = context.node();
         let remote = node.domains().account(&self.name).ok().filter(|jid| node.hub.service().domains.is_remote(jid));
         let account = remote.map_or_else(|| node.accounts.find(&self.name), Ok)?;
         let found = in_time(node.search(Search::Of(account))).await?.into_iter();
-        let rows = found.map(|found| UserRoomLine { room: found.jid, affiliation: found.affiliation, nicks: found.nicks });
+        let rows = found.map(|found| UserRoomRow { room: found.jid, affiliation: found.affiliation, nicks: found.nicks });
         Ok(page(rows, self.after.as_deref()))
     }
 }
@@ -277,13 +277,13 @@ struct AccountPage {
     /// One page of accounts
     accounts: Vec<String>,
     /// The same accounts with their state, in the same order
-    details: Vec<AccountLine>,
+    details: Vec<AccountRow>,
     #[serde(flatten)]
     cursor: Cursor,
 }
 
 impl AccountPage {
-    fn of(mut page: Page<AccountLine>, limit: usize) -> AccountPage {
+    fn of(mut page: Page<AccountRow>, limit: usize) -> AccountPage {
         let next = page.shorten(limit);
         let accounts = page.rows.iter().map(|line| line.account.clone()).collect();
         AccountPage { accounts, details: page.rows, cursor: Cursor { next } }
@@ -296,7 +296,7 @@ pub(crate) fn calls() -> Vec<Call> {
         "details": [{"account": "romeo@example.org", "source": "password", "suspended": false, "admin": false, "last_login": 1_800_000_000}],
     });
     vec![
-        Call::of::<UserLines>(Verb::Get, "/accounts", ApiRight::Accounts)
+        Call::of::<UserRows>(Verb::Get, "/accounts", ApiRight::Accounts)
             .named("list_accounts", "user list", "List accounts, sorted by JID")
             .gives_as(AccountPage::of, page)
             .restricts("or_name", ApiRight::Names)

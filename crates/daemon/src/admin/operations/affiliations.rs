@@ -15,7 +15,7 @@ use crate::admin::api::schema::{Address, Affiliation, After, ReasonText, Reserve
 use crate::admin::cluster::units::span;
 use crate::admin::cluster::utc;
 use crate::admin::pages::{HOME_ROWS_ASKED, bounded_page_from_home, page};
-use crate::admin::rooms::{AffiliationLine, ModerationLine};
+use crate::admin::rooms::{AffiliationRow, ModerationRow};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, LIST_MAX, Operation, Page, Query, RoomChanged};
 use crate::args::positive_seconds;
 
@@ -35,7 +35,7 @@ pub struct RoomAffiliations {
 }
 
 impl Query for RoomAffiliations {
-    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<AffiliationLine>> {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<AffiliationRow>> {
         // Any text is a cursor, but the room takes only a JID.
         let after = self.after.as_deref().and_then(|text| BareJid::parse_lenient(text).ok().filter(|jid| jid.as_str() == text));
         let rows = if context.call.is_some() { LIST_MAX + 1 } else { HOME_ROWS_ASKED };
@@ -47,8 +47,8 @@ impl Query for RoomAffiliations {
     }
 }
 
-fn affiliation(Listed { jid, affiliation, nick, reason, until, .. }: Listed) -> AffiliationLine {
-    AffiliationLine { jid, affiliation, nick, reason, until: until.map(unix_seconds) }
+fn affiliation(Listed { jid, affiliation, nick, reason, until, .. }: Listed) -> AffiliationRow {
+    AffiliationRow { jid, affiliation, nick, reason, until: until.map(unix_seconds) }
 }
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -151,16 +151,16 @@ pub struct RoomModerations {
 }
 
 impl Query for RoomModerations {
-    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<ModerationLine>> {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<ModerationRow>> {
         let listed = context.rooms().read(&self.room, ServiceRequest::ListModerations, ListedModeration::read).await?;
         Ok(page(listed.into_iter().map(moderation), self.after.as_deref()))
     }
 }
 
-fn moderation(ListedModeration { id, time, by, given }: ListedModeration) -> ModerationLine {
+fn moderation(ListedModeration { id, time, by, given }: ListedModeration) -> ModerationRow {
     let Listed { jid, nick, affiliation, role, reason, until } = given;
     let affiliation = Some(affiliation).filter(|affiliation| !affiliation.is_empty());
-    ModerationLine { id, time: unix_seconds(time), by, jid, nick, role, affiliation, reason, until: until.map(unix_seconds) }
+    ModerationRow { id, time: unix_seconds(time), by, jid, nick, role, affiliation, reason, until: until.map(unix_seconds) }
 }
 
 pub(crate) fn calls() -> Vec<Call> {

@@ -14,7 +14,7 @@ use crate::admin::pages::row;
 use crate::admin::{AdminContext, AdminError, AdminResult, LIST_MAX, Page, Query};
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
-pub struct AuditLine {
+pub struct ListedAuditRow {
     /// Names the row
     pub id: String,
     /// When the action began, in Unix seconds
@@ -40,10 +40,10 @@ pub struct AuditLine {
     pub link: Option<String>,
 }
 
-row!(AuditLine.id in "rows");
+row!(ListedAuditRow.id in "rows");
 
-impl AuditLine {
-    fn new(number: u64, row: &AuditRow) -> AuditLine {
+impl ListedAuditRow {
+    fn new(number: u64, row: &AuditRow) -> ListedAuditRow {
         let kind = match row.kind {
             ActorKind::Admin => "admin",
             ActorKind::Command => "command",
@@ -59,7 +59,7 @@ impl AuditLine {
 
         let AuditText { call, sentence, .. } = AuditText::of_row(row);
         let description = call.and(Some(sentence)).filter(|sentence| !sentence.is_empty());
-        AuditLine {
+        ListedAuditRow {
             id: number.to_string(),
             time: unix_seconds(row.time),
             node: row.node,
@@ -110,19 +110,19 @@ pub struct AuditList {
 
 impl AuditList {
     /// The rows with numbers `below` that pass the filters, newest first.
-    pub fn matches<'a>(&self, meta: &'a Meta, below: Option<u64>) -> impl Iterator<Item = AuditLine> + use<'a> {
+    pub fn matches<'a>(&self, meta: &'a Meta, below: Option<u64>) -> impl Iterator<Item = ListedAuditRow> + use<'a> {
         let actor = self.actor.as_deref().unwrap_or_default().to_lowercase();
         let text = self.contains.as_deref().unwrap_or_default().to_lowercase();
 
         let of_actor =
             meta.audit_trail().newest_first(below).filter(move |(_, row)| row.actor.to_lowercase().starts_with(&actor));
-        let lines = of_actor.map(|(number, row)| AuditLine::new(number, row));
+        let lines = of_actor.map(|(number, row)| ListedAuditRow::new(number, row));
         lines.filter(move |line| line.text().to_lowercase().contains(&text))
     }
 }
 
 impl Query for AuditList {
-    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<AuditLine>> {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<ListedAuditRow>> {
         let below = self.after.as_deref().map(parse_cursor).transpose()?;
         if below.is_none() {
             // The caller expects to see what it has just done.

@@ -19,7 +19,7 @@ use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Done, Effect, L
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 #[schemars(title = "Ban")]
-pub struct BanLine {
+pub struct BanRow {
     /// The banned bare JID
     pub jid: String,
     /// Why it was banned
@@ -30,12 +30,12 @@ pub struct BanLine {
     pub time: u64,
 }
 
-row!(BanLine.jid in "bans");
+row!(BanRow.jid in "bans");
 
-impl BanLine {
-    fn of(jid: &BareJid, ban: &Ban) -> BanLine {
+impl BanRow {
+    fn of(jid: &BareJid, ban: &Ban) -> BanRow {
         let Ban { reason, actor, time } = ban.clone();
-        BanLine { jid: jid.to_string(), reason, actor, time: time.0 }
+        BanRow { jid: jid.to_string(), reason, actor, time: time.0 }
     }
 }
 
@@ -44,7 +44,7 @@ pub struct BanShown {
     /// The bare JID
     pub jid: String,
     /// Null if it is not banned
-    pub ban: Option<BanLine>,
+    pub ban: Option<BanRow>,
     /// The entries of `ban_lists` that have the address or its domain
     pub lists: Vec<String>,
     /// `s2s_deny` or `s2s_allow`, if that setting shuts out the whole server
@@ -99,7 +99,7 @@ impl Query for BanShow {
         let jid = parse(context.node(), &self.jid)?;
         let meta = context.node().cluster.meta().borrow().clone();
 
-        let ban = meta.bans().of(&jid).map(|ban| BanLine::of(&jid, ban));
+        let ban = meta.bans().of(&jid).map(|ban| BanRow::of(&jid, ban));
         let lists = meta.ban_lists().matching(&jid).into_iter().map(str::to_owned).collect();
 
         let sanction = context.node().hub.service().sanctions.domains.sanction_of(jid.domain());
@@ -133,11 +133,11 @@ pub struct ListBans {
 }
 
 impl Query for ListBans {
-    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<BanLine>> {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<BanRow>> {
         let meta = context.node().cluster.meta().borrow().clone();
         let mut rest = meta.bans().after(self.after.as_deref().map(BareJid::from_stored));
 
-        let Page { rows, more: is_cut } = page(rest.by_ref().take(LIST_MAX).map(|(jid, ban)| BanLine::of(jid, ban)), None);
+        let Page { rows, more: is_cut } = page(rest.by_ref().take(LIST_MAX).map(|(jid, ban)| BanRow::of(jid, ban)), None);
         Ok(Page { rows, more: is_cut || rest.next().is_some() })
     }
 }

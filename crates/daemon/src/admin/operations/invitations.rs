@@ -14,7 +14,7 @@ use crate::admin::pages::{page, row};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Page, Query};
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
-pub struct InvitationLine {
+pub struct InvitationRow {
     /// Names the invitation. The link cannot be derived from it
     pub id: String,
     /// The only account that it creates or resets. Null if the invitee chooses the name
@@ -39,7 +39,7 @@ pub struct InvitationLine {
     pub full_name: Option<String>,
 }
 
-row!(InvitationLine.id in "invitations");
+row!(InvitationRow.id in "invitations");
 
 #[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[serde(rename_all = "snake_case")]
@@ -49,9 +49,9 @@ pub enum LinkKind {
     Reset,
 }
 
-impl InvitationLine {
-    fn of(PendingInvitation { id, invitation, is_open }: PendingInvitation, shows_name: bool) -> InvitationLine {
-        InvitationLine {
+impl InvitationRow {
+    fn of(PendingInvitation { id, invitation, is_open }: PendingInvitation, shows_name: bool) -> InvitationRow {
+        InvitationRow {
             id: id.to_string(),
             until: invitation.until().0,
             account: invitation.account.map(|account| account.to_string()),
@@ -76,10 +76,10 @@ pub struct UserInvitations {
 }
 
 impl Query for UserInvitations {
-    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<InvitationLine>> {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<InvitationRow>> {
         let shows_names = names::may_read(context.node(), context.actor);
         let lines =
-            context.node().accounts.pending_invitations().into_iter().map(|pending| InvitationLine::of(pending, shows_names));
+            context.node().accounts.pending_invitations().into_iter().map(|pending| InvitationRow::of(pending, shows_names));
         Ok(page(lines, self.after.as_deref()))
     }
 }

@@ -16,7 +16,7 @@ use crate::admin::{AdminContext, AdminResult, Audit, Operation, Page, Query, Roo
 
 /// A request to join that waits for an answer.
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
-pub struct RequestLine {
+pub struct RequestRow {
     /// The applicant's bare JID.
     pub jid: String,
     /// The nick that the applicant wants.
@@ -29,7 +29,7 @@ pub struct RequestLine {
     pub until: u64,
 }
 
-row!(RequestLine.jid in "requests");
+row!(RequestRow.jid in "requests");
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -44,7 +44,7 @@ pub struct RoomRequests {
 }
 
 impl Query for RoomRequests {
-    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<RequestLine>> {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<RequestRow>> {
         // An older home would refuse the question.
         if !context.node().hub.service().has(Feature::JoinRequests) {
             return Ok(Page { rows: Vec::new(), more: false });
@@ -55,9 +55,9 @@ impl Query for RoomRequests {
     }
 }
 
-fn line(ListedRequest { jid, nick, text, asked, until }: ListedRequest) -> RequestLine {
+fn line(ListedRequest { jid, nick, text, asked, until }: ListedRequest) -> RequestRow {
     let text = Some(text).filter(|text| !text.is_empty());
-    RequestLine { jid, nick, text, time: unix_seconds(asked), until: unix_seconds(until) }
+    RequestRow { jid, nick, text, time: unix_seconds(asked), until: unix_seconds(until) }
 }
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]

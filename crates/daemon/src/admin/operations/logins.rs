@@ -5,7 +5,7 @@ use conclave_accounts::{Account, Source};
 use conclave_logins::SUBJECT_BYTES_MAX;
 use conclave_meta::{ApiRight, Issuer};
 use conclave_node::Node;
-use conclave_node::accounts::invitations::{InvitationTerms, NewInvitation};
+use conclave_node::accounts::invitations::{InvitationSettings, NewInvitation};
 use conclave_node::accounts::links::qr_code;
 use conclave_xmpp::BareJid;
 use schemars::JsonSchema;
@@ -250,12 +250,12 @@ impl Operation for UserInvite {
             notes.extend(note_on_predecessor(node, account, &Source::Password));
         }
 
-        let terms = InvitationTerms {
+        let terms = InvitationSettings {
             name: self.name,
             issuer: Issuer::of(context.actor),
             teams,
             full_name,
-            ..InvitationTerms::default()
+            ..InvitationSettings::default()
         };
         let NewInvitation { id, token, uri, url, until } = node.accounts.invite(terms).await?;
         let qr = url.as_deref().and_then(qr_code);

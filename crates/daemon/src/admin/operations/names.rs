@@ -18,7 +18,7 @@ use crate::admin::pages::row;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, LIST_MAX, Operation, Page, Query};
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
-pub struct NameLine {
+pub struct NameRow {
     /// The bare JID of the account
     pub account: String,
     /// The name that its groups' members see. Null if it has none
@@ -27,11 +27,11 @@ pub struct NameLine {
     pub nick: Option<String>,
 }
 
-row!(NameLine.account in "names");
+row!(NameRow.account in "names");
 
-impl NameLine {
-    fn of(teams: &Teams, account: &BareJid) -> NameLine {
-        NameLine {
+impl NameRow {
+    fn of(teams: &Teams, account: &BareJid) -> NameRow {
+        NameRow {
             account: account.to_string(),
             full_name: teams.full_name(account).map(FullName::to_string),
             nick: teams.nick(account).map(Nick::to_string),
@@ -43,9 +43,9 @@ impl NameLine {
 pub struct UserName(pub WhichAccount);
 
 impl Query for UserName {
-    async fn read(self, context: &AdminContext<'_>) -> AdminResult<NameLine> {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<NameRow> {
         let account = context.node().accounts.find(&self.0.name)?;
-        Ok(NameLine::of(context.node().cluster.meta().borrow().teams(), &account))
+        Ok(NameRow::of(context.node().cluster.meta().borrow().teams(), &account))
     }
 }
 
@@ -66,7 +66,7 @@ impl Operation for UserSetName {
         Audit::Always(format!("set the full name of the account {:?}{removal}", self.name))
     }
 
-    async fn run(self, context: &AdminContext<'_>) -> AdminResult<NameLine> {
+    async fn run(self, context: &AdminContext<'_>) -> AdminResult<NameRow> {
         let account = context.node().accounts.account(&self.name)?;
         context.node().accounts.rename(&account, parse(self.full_name.as_deref())?).await?;
         UserName(WhichAccount { name: self.name }).read(context).await
@@ -87,7 +87,7 @@ pub struct UserNames {
 }
 
 impl Query for UserNames {
-    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<NameLine>> {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<NameRow>> {
         let meta = context.node().cluster.meta().borrow().clone();
         let teams = meta.teams();
         let start = self.after.as_deref().map(BareJid::from_stored).map_or(Bound::Unbounded, Bound::Excluded);
@@ -100,9 +100,9 @@ impl Query for UserNames {
     }
 }
 
-fn page_of<'a>(teams: &Teams, accounts: impl Iterator<Item = &'a BareJid>) -> Page<NameLine> {
+fn page_of<'a>(teams: &Teams, accounts: impl Iterator<Item = &'a BareJid>) -> Page<NameRow> {
     let mut named = accounts.filter(|account| teams.full_name(account).is_some()).fuse();
-    let names = named.by_ref().take(LIST_MAX).map(|account| NameLine::of(teams, account)).collect();
+    let names = named.by_ref().take(LIST_MAX).map(|account| NameRow::of(teams, account)).collect();
     Page { rows: names, more: named.next().is_some() }
 }
 

@@ -14,7 +14,7 @@ use crate::admin::api::calls::{Call, Verb};
 use crate::admin::api::schema::{After, Nick, ReasonText, Role, RoomName, Seconds};
 use crate::admin::node_states::parked::{self, RowSessions};
 use crate::admin::pages::{HOME_ROWS_ASKED, page_from_home};
-use crate::admin::rooms::OccupantLine;
+use crate::admin::rooms::OccupantRow;
 use crate::admin::{AdminContext, AdminResult, Audit, Operation, Page, Query, RoomChanged};
 use crate::args::positive_seconds;
 
@@ -36,12 +36,12 @@ pub struct RoomOccupants {
 }
 
 impl Query for RoomOccupants {
-    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<OccupantLine>> {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<OccupantRow>> {
         let request = ServiceRequest::ListOccupants { after: self.after.clone(), max: HOME_ROWS_ASKED, seats: self.parked };
         let (_, answer) = context.rooms().send(&self.room, request).await?;
 
         let listed = answer.as_ref().map(Listed::read).unwrap_or_default();
-        let row = |Listed { jid, affiliation, nick, role, until, .. }| OccupantLine {
+        let row = |Listed { jid, affiliation, nick, role, until, .. }| OccupantRow {
             nick: nick.unwrap_or_default(),
             jid: Jid::parse_lenient(&jid).map_or(jid, |jid| jid.to_bare().to_string()),
             role: role.unwrap_or_default(),
@@ -58,9 +58,9 @@ impl Query for RoomOccupants {
     }
 }
 
-async fn mark_parked(node: &Node, lines: &mut [OccupantLine], answer: &Element) {
+async fn mark_parked(node: &Node, lines: &mut [OccupantRow], answer: &Element) {
     let mut seats = ListedSeat::by_nick(answer);
-    let sessions = |line: &OccupantLine| RowSessions {
+    let sessions = |line: &OccupantRow| RowSessions {
         account: BareJid::from_stored(&line.jid),
         seats: seats.remove(&line.nick).unwrap_or_default(),
     };

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::refusals::refused;
-use super::settings::{ListSettings, SetSetting, SettingChanged, SettingLine, erasing};
+use super::settings::{ListSettings, SetSetting, SettingChanged, SettingRow, erasing};
 use crate::admin::api::calls::{Call, Verb};
 use crate::admin::api::schema::{SettingKey, SettingValue};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Reason};
@@ -45,7 +45,7 @@ struct DescribedSetting {
 
 impl SettingList {
     /// Leaves out the settings of newer versions, because this one cannot tell whether they are secret.
-    fn of(lines: &[SettingLine]) -> SettingList {
+    fn of(lines: &[SettingRow]) -> SettingList {
         let describe = |SettingDescription { key, default, help, allowed, is_writable: writable, topic, unit, zero_means }| {
             let value = lines.iter().find(|line| line.key == key)?.value.clone();
             Some(DescribedSetting { key, value, default, help, allowed, writable, topic, unit, zero_means })

@@ -21,13 +21,13 @@ use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Done, Effect, O
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 pub struct ReportPage {
     /// The reports. A page can be empty although more follow
-    pub reports: Vec<ReportLine>,
+    pub reports: Vec<ReportRow>,
     /// Pass this as `after` to get the next page, or as `before` if the direction is `backward`. Null on the last page
     pub next: Option<String>,
 }
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
-pub struct ReportLine {
+pub struct ReportRow {
     /// Names the report in `after` and `before`
     pub id: String,
     /// When it arrived (RFC 3339)
@@ -161,7 +161,7 @@ impl Query for ReportList {
         let page = in_time(async { node.hub.export(&account, cursor).await.ok_or_else(failed) }).await?;
 
         let containers = stanza_text::elements(page.xml.as_bytes()).ok();
-        let reports = containers.and_then(|all| all.iter().map(|one| ReportLine::read(one, &meta)).collect::<Option<Vec<_>>>());
+        let reports = containers.and_then(|all| all.iter().map(|one| ReportRow::read(one, &meta)).collect::<Option<Vec<_>>>());
         let next = if let Some(ExportCursor::Reports(next)) = page.next { Some(next.id().to_string()) } else { None };
         let mut reports = reports.ok_or_else(|| AdminError::unavailable(failed()))?;
         reports.retain(|report| !(report.is_about(context.actor) || (self.open && report.closed)));
@@ -185,18 +185,18 @@ impl ReportList {
     }
 }
 
-impl ReportLine {
+impl ReportRow {
     /// A reported admin must not learn who has reported it.
     fn is_about(&self, actor: &Actor) -> bool {
         let Actor::Admin(admin) = actor else { return false };
         Jid::parse_lenient(&self.claim.jid).is_ok_and(|reported| reported.to_bare().is_same(admin))
     }
 
-    fn read(container: &Element, meta: &Meta) -> Option<ReportLine> {
+    fn read(container: &Element, meta: &Meta) -> Option<ReportRow> {
         let claim: Claim = serde_json::from_str(&container.text()).ok()?;
         let time = container.attribute("time")?;
         let closed = meta.closed_reports().covers(&Jid::from_stored(&claim.jid), Timestamp::parse(time)?);
-        Some(ReportLine { id: container.attribute("id")?.to_owned(), time: time.to_owned(), closed, claim })
+        Some(ReportRow { id: container.attribute("id")?.to_owned(), time: time.to_owned(), closed, claim })
     }
 }
 

@@ -23,7 +23,7 @@ use crate::admin::api::calls::{Call, Verb};
 use crate::admin::api::schema::{Address, Affiliations, FormOptions, ReasonText, RoomName};
 use crate::admin::pages::page;
 use crate::admin::prefix::Prefix;
-use crate::admin::rooms::{IdleRoomLine, OptionLine, RoomRow, RoomShown};
+use crate::admin::rooms::{IdleRoomRow, OptionRow, RoomRow, RoomShown};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, LIST_MAX, Operation, Page, Query, RoomChanged};
 use combined::{DestroyIdle, ListRooms, ShowRoom};
 
@@ -94,7 +94,7 @@ pub struct RoomIdle {
 }
 
 impl Query for RoomIdle {
-    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<IdleRoomLine>> {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<IdleRoomRow>> {
         if self.days == 0 {
             return Err(AdminError::invalid("the number of days must be at least 1"));
         }
@@ -104,7 +104,7 @@ impl Query for RoomIdle {
             .await?
             .into_iter()
             .filter(|found| prefix.matches(&found.jid));
-        let rows = found.map(|found| IdleRoomLine { room: found.jid, used: unix_seconds(found.used.unwrap_or_default()) });
+        let rows = found.map(|found| IdleRoomRow { room: found.jid, used: unix_seconds(found.used.unwrap_or_default()) });
         Ok(page(rows, self.after.as_deref()))
     }
 }
@@ -129,17 +129,17 @@ impl Query for RoomShow {
 pub struct RoomOptions(pub RoomShow);
 
 impl Query for RoomOptions {
-    async fn read(self, context: &AdminContext<'_>) -> AdminResult<OptionLines> {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<OptionRows> {
         let options = context.rooms().read(&self.0.room, ServiceRequest::ReadOptions, ShownOption::read).await?;
-        let row = |ShownOption { name, label, values, choices }| OptionLine { name, label, values, choices };
-        Ok(OptionLines { options: options.into_iter().map(row).collect() })
+        let row = |ShownOption { name, label, values, choices }| OptionRow { name, label, values, choices };
+        Ok(OptionRows { options: options.into_iter().map(row).collect() })
     }
 }
 
 /// A room's options, in the order of its configuration form.
 #[derive(Serialize, Deserialize, Debug)]
-pub struct OptionLines {
-    pub options: Vec<OptionLine>,
+pub struct OptionRows {
+    pub options: Vec<OptionRow>,
 }
 
 /// Creates an unlocked room with its options and affiliations, atomically.

@@ -21,7 +21,7 @@ use crate::admin::rooms::Rooms;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, LIST_MAX, Operation, Page, Query};
 
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct SessionLine {
+pub struct SessionRow {
     /// Full JID.
     pub jid: String,
     /// The node that the client is connected to.
@@ -31,7 +31,7 @@ pub struct SessionLine {
     pub parked: Option<Option<bool>>,
 }
 
-row!(SessionLine.jid in "sessions");
+row!(SessionRow.jid in "sessions");
 
 #[derive(Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -50,7 +50,7 @@ pub struct SessionList {
 }
 
 impl Query for SessionList {
-    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<SessionLine>> {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<SessionRow>> {
         let node = context.node();
         let after = self.after.as_deref().map(FullJid::parse_lenient).transpose();
         let after = after.map_err(|cause| AdminError::invalid(format!("invalid session JID: {cause}")))?;
@@ -61,8 +61,8 @@ impl Query for SessionList {
         let more = sessions.len() > LIST_MAX;
         sessions.truncate(LIST_MAX);
 
-        let row = |bound: &BoundAt| SessionLine { jid: bound.session.jid.to_string(), node: bound.node, parked: None };
-        let mut lines: Vec<SessionLine> = sessions.iter().map(row).collect();
+        let row = |bound: &BoundAt| SessionRow { jid: bound.session.jid.to_string(), node: bound.node, parked: None };
+        let mut lines: Vec<SessionRow> = sessions.iter().map(row).collect();
         if self.parked {
             let rows: Vec<RowSessions> = sessions.iter().map(row_sessions).collect();
             for (line, is_parked) in lines.iter_mut().zip(parked::gather(node, &rows).await) {

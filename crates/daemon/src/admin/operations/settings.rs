@@ -24,7 +24,7 @@ const SHARDS_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// A cluster-wide setting.
 #[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
-pub struct SettingLine {
+pub struct SettingRow {
     /// The name of the setting, as written in a settings file.
     pub key: String,
     /// The setting's value. The items of a list are separated by spaces.
@@ -32,8 +32,8 @@ pub struct SettingLine {
 }
 
 #[derive(Serialize, Deserialize, Debug)]
-pub struct SettingLines {
-    pub settings: Vec<SettingLine>,
+pub struct SettingRows {
+    pub settings: Vec<SettingRow>,
 }
 
 /// Lists the settings as last replicated to this node. Settings that this version does not know come last.
@@ -41,10 +41,10 @@ pub struct SettingLines {
 pub struct ListSettings {}
 
 impl Query for ListSettings {
-    async fn read(self, context: &AdminContext<'_>) -> AdminResult<SettingLines> {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<SettingRows> {
         let mut settings = context.node().cluster.meta().borrow().service().clone();
         let known = service_keys().filter_map(|key| settings.remove_entry(key)).collect::<Vec<_>>();
-        Ok(SettingLines { settings: known.into_iter().chain(settings).map(|(key, value)| SettingLine { key, value }).collect() })
+        Ok(SettingRows { settings: known.into_iter().chain(settings).map(|(key, value)| SettingRow { key, value }).collect() })
     }
 }
 

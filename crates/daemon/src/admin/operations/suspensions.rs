@@ -22,7 +22,7 @@ use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Done, Effect, L
 pub(crate) const REASON_CHARS_MAX: usize = 200;
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
-pub struct AccountLine {
+pub struct AccountRow {
     /// The bare JID of the account
     pub account: String,
     /// Who verifies its logins
@@ -53,14 +53,14 @@ pub struct AccountLine {
     pub suspension_reason: Option<String>,
 }
 
-row!(AccountLine.account in "accounts");
+row!(AccountRow.account in "accounts");
 
-impl AccountLine {
-    fn of(node: &Node, jid: &BareJid, actor: &Actor) -> Option<AccountLine> {
+impl AccountRow {
+    fn of(node: &Node, jid: &BareJid, actor: &Actor) -> Option<AccountRow> {
         let account = node.accounts.get(jid)?;
         let AccountNotes { last_login, suspension } = node.accounts.meta().notes_on(jid);
         let full_name = node.accounts.full_name(jid).filter(|_| names::may_read(node, actor)).map(|name| name.to_string());
-        Some(AccountLine {
+        Some(AccountRow {
             account: jid.to_string(),
             source: SourceKind::of(&account.source),
             suspended: account.is_suspended,
@@ -76,12 +76,12 @@ impl AccountLine {
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]
-pub struct UserLines(pub UserList);
+pub struct UserRows(pub UserList);
 
-impl Query for UserLines {
-    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<AccountLine>> {
+impl Query for UserRows {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<AccountRow>> {
         let jids = self.0.jids(context.node());
-        let rows = jids.iter().take(LIST_MAX).filter_map(|jid| AccountLine::of(context.node(), jid, context.actor)).collect();
+        let rows = jids.iter().take(LIST_MAX).filter_map(|jid| AccountRow::of(context.node(), jid, context.actor)).collect();
         Ok(Page { rows, more: jids.len() > LIST_MAX })
     }
 }
@@ -90,9 +90,9 @@ impl Query for UserLines {
 pub struct UserSuspension(pub WhichAccount);
 
 impl Query for UserSuspension {
-    async fn read(self, context: &AdminContext<'_>) -> AdminResult<AccountLine> {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<AccountRow> {
         let jid = context.node().accounts.account(&self.0.name)?;
-        let line = AccountLine::of(context.node(), &jid, context.actor).ok_or_else(|| context.node().accounts.absence(&jid))?;
+        let line = AccountRow::of(context.node(), &jid, context.actor).ok_or_else(|| context.node().accounts.absence(&jid))?;
         Ok(line)
     }
 }

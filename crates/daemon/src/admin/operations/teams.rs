@@ -23,7 +23,7 @@ use crate::admin::pages::page;
 use crate::admin::rooms::Rooms;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, Operation, Page, Query, Reason};
 use change::{edit, local_meta, options, report};
-use replies::{GroupLine, GroupShown};
+use replies::{TeamRow, GroupShown};
 
 pub(crate) use calls::calls;
 pub use change::WhichGroup;
@@ -43,12 +43,12 @@ pub struct GroupList {
 }
 
 impl Query for GroupList {
-    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<GroupLine>> {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<Page<TeamRow>> {
         let account = self.account.map(|name| context.node().accounts.find(&name)).transpose()?;
         let meta = local_meta(context.node());
 
         let listed = meta.teams().iter().filter(|team| account.as_ref().is_none_or(|account| team.members.contains(account)));
-        Ok(page(listed.map(GroupLine::from), self.after.as_deref()))
+        Ok(page(listed.map(TeamRow::from), self.after.as_deref()))
     }
 }
 

@@ -17,7 +17,7 @@ const PREFIX: &str = "conclave_";
 
 /// An API token as it is listed, without its secret.
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct TokenLine {
+pub struct TokenRow {
     pub name: String,
     /// The names of the token's permissions.
     pub may: Vec<String>,
@@ -82,8 +82,8 @@ impl Operation for TokenDel {
 }
 
 #[derive(Serialize, Deserialize, Debug)]
-pub struct TokenLines {
-    pub tokens: Vec<TokenLine>,
+pub struct TokenRows {
+    pub tokens: Vec<TokenRow>,
 }
 
 /// Lists all API tokens, sorted by name.
@@ -91,12 +91,12 @@ pub struct TokenLines {
 pub struct TokenList {}
 
 impl Query for TokenList {
-    async fn read(self, context: &AdminContext<'_>) -> AdminResult<TokenLines> {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<TokenRows> {
         let row = |(name, token): (&String, &ApiToken)| {
             let may = token.may.iter().map(|right| right.name().to_owned()).collect();
-            TokenLine { name: name.clone(), may, until: token.until.0 }
+            TokenRow { name: name.clone(), may, until: token.until.0 }
         };
-        Ok(TokenLines { tokens: context.node().cluster.meta().borrow().api_tokens().iter().map(row).collect() })
+        Ok(TokenRows { tokens: context.node().cluster.meta().borrow().api_tokens().iter().map(row).collect() })
     }
 }
 

@@ -35,7 +35,7 @@ const AMBIGUOUS_IDS_MAX: usize = 10;
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug, Default)]
 #[schemars(title = "TrashItem")]
-pub struct TrashLine {
+pub struct TrashRow {
     /// Names the item in other calls
     pub id: String,
     /// What the item is. A `limit` is the data that a setting hides
@@ -57,7 +57,7 @@ pub struct TrashLine {
     pub silent_nodes: Vec<u32>,
 }
 
-row!(TrashLine.id in "items");
+row!(TrashRow.id in "items");
 
 /// Lists the items, kind after kind.
 #[derive(Serialize, Deserialize, JsonSchema, Default)]
@@ -83,7 +83,7 @@ pub struct TrashItems {
 }
 
 impl Query for TrashItems {
-    async fn read(mut self, context: &AdminContext<'_>) -> AdminResult<Page<TrashLine>> {
+    async fn read(mut self, context: &AdminContext<'_>) -> AdminResult<Page<TrashRow>> {
         let node = context.node();
         if let Some(room) = &self.room {
             self.name = Some(node.domains().room(room)?.to_string());
@@ -167,7 +167,7 @@ impl Operation for TrashErase {
 
 struct Found {
     kind: &'static dyn Kind,
-    line: TrashLine,
+    line: TrashRow,
 }
 
 /// The one item that `item` names. An id comes first, so a room with such a name needs its full address.

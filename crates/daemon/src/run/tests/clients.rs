@@ -1,7 +1,7 @@
 use conclave_client::login;
 use conclave_streams::clients::terms;
 use conclave_streams::connection::silence::UNACKNOWLEDGED_MAX;
-use conclave_streams::connection::{self, Entrance, Terms};
+use conclave_streams::connection::{self, Entrance, ListenerSettings};
 use conclave_xmpp::FullJid;
 use socket2::SockRef;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -33,7 +33,7 @@ async fn a_client_that_is_gone_is_noticed() {
     let (accepted, peer) = listener.accept().await.unwrap();
     let accepted = accepted.into_std().unwrap();
     let same = accepted.try_clone().unwrap();
-    let terms = Terms {
+    let terms = ListenerSettings {
         blank_after: Duration::from_millis(50),
         ..terms(&running.node, None, Entrance::StartTls, true, running.node.new_parking())
     };

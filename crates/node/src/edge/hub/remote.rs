@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::pairs::RemoteSessionsAfter;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::Bounce;
@@ -41,13 +41,13 @@ impl Hub {
     }
 
     /// `None` if the home does not answer.
-    pub async fn report_gap(&self, report: &Report) -> Option<Verdict> {
+    pub async fn report_gap(&self, report: &Report) -> Option<HomeReply> {
         self.ask_own(report.shard, report.request(ticks::now())).await.ok()?
     }
 
     /// Asks the home of the gateway's session, which ignores a node that has lost it. Returns whether the request is done.
     pub async fn ask_as_gateway(&self, own: &SessionHandle, request: RequestKind) -> bool {
-        self.ask(own, self.shard_of(&own.session.jid.to_bare()), request, Turn::default()).await == Ok(Some(Verdict::Done))
+        self.ask(own, self.shard_of(&own.session.jid.to_bare()), request, Turn::default()).await == Ok(Some(HomeReply::Done))
     }
 
     /// Asks one of `targets` to take the gateway's session. Returns false if none answers.

@@ -12,7 +12,7 @@ use tokio::time::timeout;
 
 use super::{REPLY_DELAY_MAX, Registrar};
 use crate::accounts::AccountError;
-use crate::accounts::invitations::{InvitationTerms, Redeemed};
+use crate::accounts::invitations::{InvitationSettings, Redeemed};
 use crate::accounts::links::qr_code;
 use crate::membership::AuditText;
 use crate::edge::hub::Hub;
@@ -106,11 +106,11 @@ impl Registrar {
                 let arguments = name.as_ref().map(|name| format!("name={:?}", name.as_str())).unwrap_or_default();
                 let sentence = name.as_ref().map_or("invite a person".to_owned(), |name| format!("invite {name:?}"));
 
-                let terms = InvitationTerms {
+                let terms = InvitationSettings {
                     inviter: Some((account, asker.generation)),
                     name,
                     subscribes,
-                    ..InvitationTerms::default()
+                    ..InvitationSettings::default()
                 };
                 let new = self.accounts.invite(terms).await.map_err(refusal)?;
                 if let Some(admin) = admin {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use conclave_accounts::{BindOptions, SessionRequest};
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_xmpp::BareJid;
 use conclave_xmpp::stream::Installation;
@@ -39,9 +39,9 @@ pub(super) async fn bind(hub: &Hub, handle: &Arc<SessionHandle>, options: BindOp
     // Acquiring cannot fail, because the semaphore is never closed.
     let permit = handle.unanswered.clone().acquire_owned().await.ok();
     match hub.ask(handle, shard, ask, Turn { permit, ..Turn::default() }).await {
-        Ok(Some(Verdict::Done)) => {}
-        Ok(Some(Verdict::Behind(id))) => return Err(NotBound::Behind(id)),
-        Ok(Some(Verdict::TooManySessions)) => return Err(NotBound::TooMany),
+        Ok(Some(HomeReply::Done)) => {}
+        Ok(Some(HomeReply::Behind(id))) => return Err(NotBound::Behind(id)),
+        Ok(Some(HomeReply::TooManySessions)) => return Err(NotBound::TooMany),
         _ => return Err(NotBound::Unreachable),
     }
     handle.standing().bound = true;
@@ -116,9 +116,9 @@ fn rebind(hub: &Hub, handle: &Arc<SessionHandle>) {
     let handle = handle.clone();
     tasks::spawn(async move {
         match answer.await {
-            Ok(Some(Verdict::Replaced)) => handle.end(EndCause::Replaced),
-            Ok(Some(Verdict::Missed)) => handle.end(EndCause::MissedStanzas),
-            Ok(Some(Verdict::Moved)) => handle.end(EndCause::Moved),
+            Ok(Some(HomeReply::Replaced)) => handle.end(EndCause::Replaced),
+            Ok(Some(HomeReply::Missed)) => handle.end(EndCause::MissedStanzas),
+            Ok(Some(HomeReply::Moved)) => handle.end(EndCause::Moved),
             _ => {}
         }
     });

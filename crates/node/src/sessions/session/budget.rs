@@ -18,7 +18,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use super::handle::{EndCause, SessionHandle};
 use super::table::SessionTable;
 use crate::locks::Locked;
-use crate::shards::home_settings::HomeTerms;
+use crate::shards::home_settings::NodeHomeSettings;
 use crate::telemetry::metrics::{Metrics, Refused};
 use crate::ticks;
 use lists::ListLimit;
@@ -48,7 +48,7 @@ pub(crate) struct BudgetTable {
 
 #[derive(Debug)]
 struct OfNode {
-    terms: OnceLock<(watch::Receiver<HomeTerms>, Arc<Ledger>)>,
+    terms: OnceLock<(watch::Receiver<NodeHomeSettings>, Arc<Ledger>)>,
     metrics: Arc<Metrics>,
 }
 
@@ -70,7 +70,7 @@ impl BudgetTable {
     }
 
     /// Makes the budgets take their limits from `terms`. Before this call there are no limits.
-    pub fn follow(&self, terms: watch::Receiver<HomeTerms>, ledger: Arc<Ledger>) {
+    pub fn follow(&self, terms: watch::Receiver<NodeHomeSettings>, ledger: Arc<Ledger>) {
         // `set` cannot fail, because `follow` is called only once, by the node's `Hub`.
         let _ = self.node.terms.set((terms, ledger));
     }

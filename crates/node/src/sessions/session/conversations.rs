@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use conclave_accounts::AccountIq;
 use conclave_accounts::features::conversations::{ListRequest, Positions, RoomError, RoomPage};
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::{RequestKind, UnreadRequest};
 use conclave_cluster::room_search::{Hits, RoomSearch};
 use conclave_xmpp::{BareJid, Element, Head, Iq, IqKind, Session, StanzaError, stanza_text};
@@ -134,8 +134,8 @@ impl Asker<'_> {
     /// Returns the payloads of all stanzas of the home's reply. The last is that of the IQ result.
     async fn ask(self, shard: u16, kind: RequestKind) -> Result<Vec<Element>, StanzaError> {
         let stanzas = match self.hub.ask(self.handle, shard, kind, Turn::default()).await {
-            Ok(Some(Verdict::AccountReply(reply))) => stanza_text::elements(&reply.for_receiver(self.hub.domain.as_str())),
-            Ok(Some(Verdict::Hits(xml))) => stanza_text::elements(&xml),
+            Ok(Some(HomeReply::AccountReply(reply))) => stanza_text::elements(&reply.for_receiver(self.hub.domain.as_str())),
+            Ok(Some(HomeReply::Hits(xml))) => stanza_text::elements(&xml),
             _ => return Err(unanswered()),
         };
         let stanzas = stanzas.map_err(|_| unanswered())?;

@@ -14,7 +14,7 @@ use conclave_accounts::byte_rate::Excess;
 use conclave_accounts::features::push::PushRequest;
 use conclave_accounts::features::{avatar, blocking};
 use conclave_accounts::{SessionRequest, rooms, vcard};
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::PATIENCE_MS;
 use conclave_cluster::edge::signals::HeldSignals;
@@ -191,7 +191,7 @@ impl Requests {
 
         let asked = SessionRequest::Resumable { session, moves: header.moves, revision: header.revision() };
         let answer = self.hub.ask(&self.handle, shard, RequestKind::Session(asked), Turn::default());
-        answer.await == Ok(Some(Verdict::Done))
+        answer.await == Ok(Some(HomeReply::Done))
     }
 
     /// Checks whether the session may join one more room without exceeding `max` rooms. Near that limit, first waits for the

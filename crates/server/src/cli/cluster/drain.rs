@@ -6,7 +6,7 @@ use std::thread::sleep;
 
 use clap::Args;
 use conclave_daemon::admin::call::{CliError, obtain};
-use conclave_daemon::admin::cluster::{ClusterStatus, NodeLine};
+use conclave_daemon::admin::cluster::{ClusterStatus, NodeRow};
 use conclave_daemon::admin::operations::cluster::{DrainIfSafe, DrainNode, GetClusterStatus};
 use conclave_daemon::admin::operations::undrain::{Undrain, Undrains};
 use conclave_daemon::admin::safe_stop::{CanStop, DrainWhenSafe, Drains, Linger, StopVerdict, StopWaits};
@@ -198,7 +198,7 @@ pub(super) fn undrain(request: &Undrain, seconds: u64, which: &WhichNode, out: &
     let Undrains { ending } = obtain(which, request)?;
     let Some(ending) = ending else { return say(out, &format!("node {number} is not drained")) };
     // A node reports its statistics (`figures`) only when it has fully started.
-    let is_back = |line: &NodeLine| line.node == number && line.incarnation > ending && line.figures.is_some();
+    let is_back = |line: &NodeRow| line.node == number && line.incarnation > ending && line.figures.is_some();
     poll(Timeout::of(Some(seconds)), out, || match look(which)? {
         status if status.nodes.iter().any(is_back) => Ok(()),
         status => Err(Pending::new(format!("node {number} is restarting"), &status)),

@@ -1,10 +1,10 @@
 //! Formats a node's statistics as short, readable cells of the status table.
 
 use conclave_daemon::admin::cluster::units::{bytes, span};
-use conclave_daemon::admin::cluster::{NodeFigures, NodeLine, NodeStands, day};
+use conclave_daemon::admin::cluster::{NodeFigures, NodeRow, NodeStands, day};
 
 /// The node's uptime, sessions, rooms, free disk space and certificate expiry. `now` is in Unix seconds.
-pub(super) fn cells(node: &NodeLine, now: u64) -> [String; 5] {
+pub(super) fn cells(node: &NodeRow, now: u64) -> [String; 5] {
     let Some(figures) = &node.figures else {
         // Statistics are missing if the node is not running, or is still starting.
         let answers =

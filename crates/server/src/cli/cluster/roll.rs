@@ -5,7 +5,7 @@ use std::process::Command;
 
 use clap::Args;
 use conclave_daemon::admin::call::CliError;
-use conclave_daemon::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
+use conclave_daemon::admin::cluster::{ClusterStatus, NodeRow, NodeStands};
 use conclave_daemon::args::WhichNode;
 use conclave_meta::FEATURE_LEVEL_MIN;
 use conclave_node::accounts::source_health::LoginProbe;
@@ -51,8 +51,8 @@ pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write)
 
     let mut left = in_turn(&before);
     let had_logins = !before.with_login_probe(LoginProbe::Good).is_empty();
-    let needs_repair = |node: &NodeLine| had_logins && node.login_probe() == Some(LoginProbe::Failed);
-    let runs_it = |node: &NodeLine| asked.to.as_ref() == Some(&node.version) && node.serves() && !needs_repair(node);
+    let needs_repair = |node: &NodeRow| had_logins && node.login_probe() == Some(LoginProbe::Failed);
+    let runs_it = |node: &NodeRow| asked.to.as_ref() == Some(&node.version) && node.serves() && !needs_repair(node);
     for node in left.extract_if(.., |node| runs_it(node)) {
         say(out, &format!("node {} already runs {}", node.node, node.version))?;
     }
@@ -89,10 +89,10 @@ pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write)
 ///
 /// An interrupted `cluster roll` may have left a node drained or stopped. That node comes first, because it blocks all other
 /// drains. A node without logins follows. Meta's leader comes last, so that meta changes its leader only once.
-fn in_turn(status: &ClusterStatus) -> Vec<NodeLine> {
+fn in_turn(status: &ClusterStatus) -> Vec<NodeRow> {
     let leader = status.groups.iter().find(|group| group.shard.is_none()).and_then(|group| group.leader);
-    let belongs = |node: &&NodeLine| node.is_member() || node.leaves_gradually && !node.is_away();
-    let mut nodes: Vec<NodeLine> = status.nodes.iter().filter(belongs).cloned().collect();
+    let belongs = |node: &&NodeRow| node.is_member() || node.leaves_gradually && !node.is_away();
+    let mut nodes: Vec<NodeRow> = status.nodes.iter().filter(belongs).cloned().collect();
     nodes.sort_by_key(|node| {
         (node.serves(), node.login_probe() != Some(LoginProbe::Failed), Some(node.node) == leader, node.node)
     });
@@ -114,11 +114,11 @@ fn check_logins(status: &ClusterStatus) -> Result<(), CliError> {
 }
 
 /// Whether the removal of `node` has ended since the roll began.
-fn has_left(node: &NodeLine, status: &ClusterStatus) -> bool {
+fn has_left(node: &NodeRow, status: &ClusterStatus) -> bool {
     node.leaves_gradually && status.nodes.iter().all(|line| line.node != node.node)
 }
 
-fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
+fn restart(node: &NodeRow, asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let number = node.node;
     let timeout = Timeout::of(asked.timeout);
     let command = filled_in(&asked.run, node)?;
@@ -175,7 +175,7 @@ fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut im
 
 #[cfg(test)]
 mod tests {
-    use conclave_daemon::admin::cluster::GroupLine;
+    use conclave_daemon::admin::cluster::RaftGroupRow;
 
     use super::*;
     use crate::fixtures;
@@ -185,7 +185,7 @@ mod tests {
         use NodeStands::{Down, Drained, Invited, Serving};
         let stands = [Serving, Serving, Drained, Down, Invited];
         let nodes = (1..).zip(stands).map(|(node, stands)| fixtures::node(node, stands)).collect();
-        let meta = GroupLine { leader: Some(1), voters: vec![1, 2, 3], ..GroupLine::default() };
+        let meta = RaftGroupRow { leader: Some(1), voters: vec![1, 2, 3], ..RaftGroupRow::default() };
         let status = ClusterStatus::new("c".to_owned(), 1, 3, nodes, vec![meta]);
         assert_eq!(in_turn(&status).iter().map(|node| node.node).collect::<Vec<_>>(), [3, 4, 2, 1]);
     }

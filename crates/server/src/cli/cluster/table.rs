@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use conclave_daemon::admin::cluster::units::bytes;
 use conclave_daemon::admin::cluster::{
-    AwaitedMoves, ClusterHealth, ClusterStatus, GroupLine, LAG_OF_EMPTY_MIN, MoveLine, NodeLine, NodeStands, ranges, utc,
+    AwaitedMoves, ClusterHealth, ClusterStatus, RaftGroupRow, LAG_OF_EMPTY_MIN, MoveRow, NodeRow, NodeStands, ranges, utc,
 };
 use conclave_daemon::terminal::{self, escaped};
 use conclave_meta::wholeness::Wholeness;
@@ -45,7 +45,7 @@ pub fn of(status: &ClusterStatus) -> String {
         status.nodes.iter().map(|node| node_row(node, status)),
     );
     text.push('\n');
-    let addresses = |node: &NodeLine| [node.node.to_string(), figures::listening(&node.clients_at), node.peer.clone()];
+    let addresses = |node: &NodeRow| [node.node.to_string(), figures::listening(&node.clients_at), node.peer.clone()];
     text += &aligned(["NODE", "CLIENTS AT", "OTHER NODES AT"], status.nodes.iter().map(addresses));
     text.push('\n');
     if status.nodes.iter().any(|node| node.zone.is_some() || node.machine.is_some()) {
@@ -69,7 +69,7 @@ fn moves(status: &ClusterStatus) -> String {
         return String::new();
     }
 
-    let mut rows = BTreeMap::<_, Vec<&MoveLine>>::new();
+    let mut rows = BTreeMap::<_, Vec<&MoveRow>>::new();
     for line in &status.moves {
         let key =
             [line.stage.clone(), difference(&line.from, &line.to), difference(&line.to, &line.from), line.reason_text.clone()];
@@ -134,7 +134,7 @@ fn stopping(status: &ClusterStatus) -> String {
     }
 }
 
-fn node_row(node: &NodeLine, status: &ClusterStatus) -> [String; 9] {
+fn node_row(node: &NodeRow, status: &ClusterStatus) -> [String; 9] {
     let stands = match node.stands {
         NodeStands::Invited => "invited",
         NodeStands::Serving => "serving",
@@ -150,8 +150,8 @@ fn node_row(node: &NodeLine, status: &ClusterStatus) -> [String; 9] {
 }
 
 /// Describes which groups a node leads. Shards are only counted, because the table of groups lists them.
-fn leads(node: &NodeLine, status: &ClusterStatus) -> String {
-    let leads: Vec<&GroupLine> = status.groups.iter().filter(|group| group.is_led() && group.leader == Some(node.node)).collect();
+fn leads(node: &NodeRow, status: &ClusterStatus) -> String {
+    let leads: Vec<&RaftGroupRow> = status.groups.iter().filter(|group| group.is_led() && group.leader == Some(node.node)).collect();
     let meta = leads.iter().any(|group| group.shard.is_none()).then(|| "meta".to_owned());
     let shards = match leads.iter().filter(|group| group.shard.is_some()).count() {
         0 => None,
@@ -180,11 +180,11 @@ fn which(shards: &[Option<u16>]) -> String {
     if numbers.is_empty() { "meta".to_owned() } else { ranges(&numbers) }
 }
 
-fn leader(group: &GroupLine) -> String {
+fn leader(group: &RaftGroupRow) -> String {
     group.leader.filter(|_| group.is_led()).map_or_else(|| "NONE".to_owned(), |node| node.to_string())
 }
 
-fn replicas(group: &GroupLine) -> String {
+fn replicas(group: &RaftGroupRow) -> String {
     let voters = group.voters.iter().map(u32::to_string);
     let learners = group.learners.iter().map(|node| format!("({node})"));
     voters.chain(learners).collect::<Vec<_>>().join(" ")
@@ -192,7 +192,7 @@ fn replicas(group: &GroupLine) -> String {
 
 /// Describes a group's lagging replicas. For an unreachable node it omits the number of missing entries, because that number
 /// keeps growing.
-fn behind(group: &GroupLine, status: &ClusterStatus) -> String {
+fn behind(group: &RaftGroupRow, status: &ClusterStatus) -> String {
     if group.committed.is_none() {
         return "unknown".to_owned();
     }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use clap::Parser;
 use conclave_daemon::admin::Target;
-use conclave_daemon::admin::cluster::{ClusterStatus, GroupLine, Membership, NodeFigures, NodeLine, NodeStands, Upgraded};
+use conclave_daemon::admin::cluster::{ClusterStatus, RaftGroupRow, Membership, NodeFigures, NodeRow, NodeStands, Upgraded};
 use conclave_daemon::admin::events::NodeEvent;
 use expect_test::expect;
 
@@ -76,14 +76,14 @@ fn three() -> ClusterStatus {
             certificate_end: Some(NOW + 80 * 24 * 3600),
             ..NodeFigures::default()
         });
-        NodeLine { version, feature_level, incarnation, figures, ..fixtures::node(node, stands) }
+        NodeRow { version, feature_level, incarnation, figures, ..fixtures::node(node, stands) }
     };
     let group = |shard, leader, behind: &[(u32, u64)]| fixtures::group(shard, leader, &[1, 2, 3], behind);
     let mut groups = vec![group(None, Some(1), &[])];
     groups.extend((0..5).map(|shard| group(Some(shard), Some(1 + u32::from(shard) % 2), &[])));
-    groups.push(GroupLine { committed: None, applied: None, ..group(Some(5), None, &[]) });
+    groups.push(RaftGroupRow { committed: None, applied: None, ..group(Some(5), None, &[]) });
     groups.push(group(Some(6), Some(2), &[(3, 12)]));
-    groups.push(GroupLine { learners: vec![4], ..group(Some(7), Some(2), &[]) });
+    groups.push(RaftGroupRow { learners: vec![4], ..group(Some(7), Some(2), &[]) });
     let nodes =
         [(1, NodeStands::Serving, 4), (2, NodeStands::Draining, 1), (3, NodeStands::Down, 12), (4, NodeStands::Invited, 0)];
     let nodes = nodes.map(|(number, stands, life)| node(number, stands, life)).to_vec();
@@ -139,7 +139,7 @@ fn a_cluster_is_seen_at_a_glance() {
           2026-10-29 01:59:00 UTC  shards 0, 2, 4 moved to node 1; node 3 crashed; unavailable for 0.2 s
     "#]]
     .assert_eq(&table::of(&three()));
-    let alone = NodeLine { feature_level: 2, ..fixtures::node(1, NodeStands::Serving) };
+    let alone = NodeRow { feature_level: 2, ..fixtures::node(1, NodeStands::Serving) };
     let group = |shard| fixtures::group(shard, Some(1), &[1], &[]);
     let groups = [None].into_iter().chain((0..16).map(Some)).map(group).collect();
     expect![[r#"

@@ -8,7 +8,7 @@ use clap::Args;
 use conclave_config::read_secret;
 use conclave_daemon::admin::client::AdminClient;
 use conclave_daemon::admin::operations::feed::{FeedPage, FeedRead, NOW};
-use conclave_daemon::admin::operations::settings::{ListSettings, SettingLines};
+use conclave_daemon::admin::operations::settings::{ListSettings, SettingRows};
 use conclave_daemon::admin::{Reason, Refusal, Response, SocketRequest};
 use conclave_daemon::args::WhichNode;
 use conclave_logins::{Endpoint, EndpointSettings, HttpResponse, LiveFile};
@@ -87,7 +87,7 @@ impl Source {
     /// Whether the setting `events` is known to be empty. Only the local node tells.
     pub async fn records_nothing(&self) -> bool {
         let Nodes::Local(directory) = &self.nodes else { return false };
-        let Ok(Ok(SettingLines { settings })) = ask_local(directory.clone(), ListSettings {}).await else {
+        let Ok(Ok(SettingRows { settings })) = ask_local(directory.clone(), ListSettings {}).await else {
             return false;
         };
         !settings.iter().any(|line| line.key == "events" && !line.value.is_empty())

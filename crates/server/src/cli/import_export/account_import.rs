@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
 use conclave_daemon::admin::call::CliError;
-use conclave_daemon::admin::operations::import_export::{AccountImport, ImportAccount, LoginSource, Merge, ImportTerms, shortened};
+use conclave_daemon::admin::operations::import_export::{AccountImport, ImportAccount, LoginSource, Merge, ImportSettings, shortened};
 use conclave_daemon::args::WhichNode;
 use conclave_node::locks::Locked;
 use conclave_xmpp::{BareJid, JidError, Mechanism};
@@ -29,7 +29,7 @@ pub(super) struct Choices<'a> {
 pub(super) struct CheckedAccounts<'a> {
     node: &'a WhichNode,
     report: &'a Report,
-    terms: &'a ImportTerms,
+    terms: &'a ImportSettings,
     replaced: BTreeSet<BareJid>,
     /// The accounts that `--merge` names; `None` without that flag.
     merged: Option<BTreeSet<BareJid>>,
@@ -49,7 +49,7 @@ pub(super) struct CheckedAccounts<'a> {
 
 pub(super) fn check<'a>(
     node: &'a WhichNode,
-    terms: &'a ImportTerms,
+    terms: &'a ImportSettings,
     survey: &'a Survey,
     Choices { replaced, merged, source }: Choices,
     report: &'a Report,

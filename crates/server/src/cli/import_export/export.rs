@@ -10,7 +10,7 @@ use conclave_daemon::admin::operations::import_export::{ExportAccount, ExportRoo
 use conclave_daemon::admin::operations::accounts::{UserExport, UserList};
 use conclave_daemon::admin::operations::exports::{EXPORT_NAMES_MAX, ExportKind, ExportMany, FindJoinRequests, FirstPages};
 use conclave_daemon::admin::operations::rooms::RoomList;
-use conclave_daemon::admin::operations::suspensions::UserLines;
+use conclave_daemon::admin::operations::suspensions::UserRows;
 use conclave_daemon::admin::operations::teams::GroupList;
 use conclave_daemon::admin::{Exported, LINE_BYTES_MAX, SocketRequest};
 use conclave_daemon::args::WhichNode;
@@ -178,7 +178,7 @@ fn names_per_request(names: &[String]) -> usize {
 }
 
 fn export_accounts(asked: &ExportArgs, disk: &NodeDisk, report: &Report) -> Result<(), CliError> {
-    let accounts = listing::all(&asked.node, |after| UserLines(UserList { after, prefix: None, or_name: None }))?;
+    let accounts = listing::all(&asked.node, |after| UserRows(UserList { after, prefix: None, or_name: None }))?;
     for line in accounts.iter().filter(|line| line.suspended) {
         report.note(Remark::Warning, &line.account, "the account is suspended, which other servers ignore");
     }

@@ -5,8 +5,8 @@
 use std::collections::BTreeSet;
 
 use conclave_daemon::admin::call::{CliError, obtain};
-use conclave_daemon::admin::operations::import_export::{ImportTerms, shortened};
-use conclave_daemon::admin::operations::teams::replies::{GroupLine, GroupShown};
+use conclave_daemon::admin::operations::import_export::{ImportSettings, shortened};
+use conclave_daemon::admin::operations::teams::replies::{TeamRow, GroupShown};
 use conclave_daemon::admin::operations::teams::{GroupAdd, GroupCreate, GroupList, GroupRemove, GroupShow, WhichGroup};
 use conclave_daemon::args::WhichNode;
 use conclave_meta::{Team, Teams};
@@ -46,7 +46,7 @@ struct GroupChange {
 /// `accepted` has the accounts that equal their files, or will.
 pub(super) fn check<'a>(
     node: &'a WhichNode,
-    terms: &ImportTerms,
+    terms: &ImportSettings,
     groups: &[Group],
     accepted: &BTreeSet<BareJid>,
     report: &'a Report,
@@ -97,7 +97,7 @@ fn members_of(group: &Group, domain: &str, accepted: &BTreeSet<BareJid>, report:
 }
 
 /// Such a group gives its members no more than Prosody's did, and nothing else manages them.
-fn gives_only_contacts(group: &GroupLine) -> bool {
+fn gives_only_contacts(group: &TeamRow) -> bool {
     group.contacts && group.rooms.is_empty() && !group.ldap && group.ldap_filter.is_none()
 }
 
@@ -124,7 +124,7 @@ impl GroupChange {
 }
 
 impl CheckedGroups<'_> {
-    fn add(&mut self, change: GroupChange, present: Option<&GroupLine>) {
+    fn add(&mut self, change: GroupChange, present: Option<&TeamRow>) {
         if change.fate() == Fate::Changed {
             if !present.is_some_and(gives_only_contacts) {
                 return self.report.refuse(Kind::Groups, &change.name, IN_USE.to_owned());

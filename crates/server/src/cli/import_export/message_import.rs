@@ -9,7 +9,7 @@ use std::ops::ControlFlow;
 use std::sync::Mutex;
 
 use conclave_daemon::admin::call::CliError;
-use conclave_daemon::admin::operations::import_export::{DirectBatch, DirectImport, ImportDirectMessages, ImportTerms};
+use conclave_daemon::admin::operations::import_export::{DirectBatch, DirectImport, ImportDirectMessages, ImportSettings};
 use conclave_daemon::args::WhichNode;
 use conclave_node::locks::Locked;
 use conclave_node::ticks;
@@ -38,7 +38,7 @@ pub(super) struct Receiver {
 /// The direct messages that have passed the check.
 pub(super) struct CheckedMessages<'a> {
     node: &'a WhichNode,
-    terms: &'a ImportTerms,
+    terms: &'a ImportSettings,
     report: &'a Report,
     files: &'a [AccountFile],
     /// Whether the operator lets accounts that are in use take older messages.
@@ -63,7 +63,7 @@ struct OpenMailbox<M> {
 
 pub(super) fn check<'a>(
     node: &'a WhichNode,
-    terms: &'a ImportTerms,
+    terms: &'a ImportSettings,
     survey: &'a Survey,
     receivers: &Receivers,
     merges: bool,

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::sync::Mutex;
 
 use conclave_daemon::admin::call::{CliError, obtain};
-use conclave_daemon::admin::operations::import_export::{FindUnusedImports, ImportTerms};
+use conclave_daemon::admin::operations::import_export::{FindUnusedImports, ImportSettings};
 use conclave_daemon::admin::operations::accounts::UserList;
-use conclave_daemon::admin::operations::suspensions::{UserLines, UserSuspend};
+use conclave_daemon::admin::operations::suspensions::{UserRows, UserSuspend};
 use conclave_daemon::args::WhichNode;
 use conclave_node::locks::Locked;
 use conclave_xmpp::BareJid;
@@ -37,7 +37,7 @@ pub(super) struct MissingAccounts<'a> {
 /// Names the missing accounts. A folder with only some accounts is normal, so nothing happens to them unless `suspends` is set.
 pub(super) fn check<'a>(
     node: &'a WhichNode,
-    terms: &ImportTerms,
+    terms: &ImportSettings,
     survey: &Survey,
     suspends: bool,
     report: &'a Report,
@@ -68,7 +68,7 @@ fn check_evidence(survey: &Survey, has_accounts: bool) -> Result<(), CliError> {
 }
 
 fn find(node: &WhichNode, listed: &BTreeSet<BareJid>) -> Result<Vec<String>, CliError> {
-    let lines = listing::all(node, |after| UserLines(UserList { after, prefix: None, or_name: None }))?;
+    let lines = listing::all(node, |after| UserRows(UserList { after, prefix: None, or_name: None }))?;
     let others = lines.into_iter().filter(|line| !line.suspended && !listed.contains(&BareJid::from_stored(&line.account)));
     let others: Vec<String> = others.map(|line| line.account).collect();
 

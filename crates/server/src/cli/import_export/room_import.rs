@@ -6,7 +6,7 @@ use std::sync::Mutex;
 
 use conclave_daemon::admin::IMPORT_BYTES_MAX;
 use conclave_daemon::admin::call::CliError;
-use conclave_daemon::admin::operations::import_export::{ImportMessages, ImportRoom, ImportStep, ImportTerms, PartEnd, RoomImport};
+use conclave_daemon::admin::operations::import_export::{ImportMessages, ImportRoom, ImportStep, ImportSettings, PartEnd, RoomImport};
 use conclave_daemon::args::WhichNode;
 use conclave_muc::import_export::{ImportedMessage, RoomHead};
 use conclave_node::locks::Locked;
@@ -64,7 +64,7 @@ struct RoomDestination<'a> {
 /// Fails if the rooms together exceed `rooms_max`.
 pub(super) fn check<'a>(
     node: &'a WhichNode,
-    terms: &ImportTerms,
+    terms: &ImportSettings,
     files: &'a [PathBuf],
     choices: RoomChoices,
     report: &'a Report,
@@ -101,7 +101,7 @@ fn check_limit(setting: &str, needed: u64, left: u64) -> Result<(), CliError> {
 
 fn check_room<'a>(
     node: &WhichNode,
-    terms: &ImportTerms,
+    terms: &ImportSettings,
     (path, head, reader): (&'a Path, &RoomHead, RoomReader),
     choices: RoomChoices,
     report: &Report,
@@ -210,7 +210,7 @@ fn take_step(node: &WhichNode, head: &RoomHead, step: ImportStep, choices: RoomC
 
 impl CheckedRooms<'_> {
     /// Fails unless the archives take the rooms' messages, and `other_bytes` too.
-    pub fn check_space(&self, terms: &ImportTerms, other_bytes: u64) -> Result<(), CliError> {
+    pub fn check_space(&self, terms: &ImportSettings, other_bytes: u64) -> Result<(), CliError> {
         let bytes: u64 = self.rooms.iter().map(|room| room.messages.bytes).sum();
         check_limit("archive_bytes_max", bytes + other_bytes, terms.archive_bytes_left.unwrap_or(u64::MAX))
     }

@@ -11,7 +11,7 @@ use std::io::Write;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use conclave_config::{AccountsAt, InForce, ServiceTerms, Settings};
+use conclave_config::{AccountsAt, InForce, ParsedServiceSettings, Settings};
 use conclave_daemon::acme::Ca;
 use conclave_daemon::admin::operations::settings::BACKEND_MISSING;
 use conclave_daemon::backend::Backend;
@@ -72,7 +72,7 @@ pub(super) fn run(settings: &Settings, out: &mut impl Write) -> Result<(), Box<d
     let cluster = running.as_ref().map(|running| running.cluster.clone()).unwrap_or_default();
     let mut findings = Findings::default();
     let member = directory::check(settings, &mut findings);
-    let (terms, _) = ServiceTerms::read(&cluster, &settings.of_the_service());
+    let (terms, _) = ParsedServiceSettings::read(&cluster, &settings.of_the_service());
     certificate(settings, &terms.files_url, &mut findings);
     logins(settings, &mut findings)?;
     backend(settings, &cluster, &mut findings)?;

@@ -5,7 +5,7 @@ use std::io::Write;
 use conclave_daemon::admin::call::{CliError, connect};
 use conclave_daemon::admin::cluster::day;
 use conclave_daemon::admin::operations::rooms::{RoomDestroy, RoomIdle};
-use conclave_daemon::admin::rooms::IdleRoomLine;
+use conclave_daemon::admin::rooms::IdleRoomRow;
 use conclave_daemon::admin::{Reason, Refusal, RoomChanged};
 use conclave_daemon::args::WhichNode;
 use conclave_daemon::terminal;
@@ -26,7 +26,7 @@ pub(super) fn destroy(days: u32, node: &WhichNode, form: &AsJson, out: &mut impl
     let rooms = rooms(days, node)?;
     let mut client = connect(node)?;
     let mut destroyed = Vec::new();
-    for IdleRoomLine { room, .. } in rooms {
+    for IdleRoomRow { room, .. } in rooms {
         let ask = RoomDestroy { room, reason: None, alternate: None, idle_days: Some(days), now: false };
         match client.ask(&ask)? {
             Ok(RoomChanged { room, .. }) => {
@@ -46,6 +46,6 @@ pub(super) fn destroy(days: u32, node: &WhichNode, form: &AsJson, out: &mut impl
     Ok(String::new())
 }
 
-fn rooms(days: u32, node: &WhichNode) -> Result<Vec<IdleRoomLine>, CliError> {
+fn rooms(days: u32, node: &WhichNode) -> Result<Vec<IdleRoomRow>, CliError> {
     listing::all(node, |after| RoomIdle { days, after, prefix: None })
 }

@@ -6,8 +6,8 @@ use conclave_daemon::admin::node_states::parked::remark;
 use conclave_daemon::admin::operations::affiliations::{RoomAffiliations, RoomModerations};
 use conclave_daemon::admin::operations::join_requests::RoomRequests;
 use conclave_daemon::admin::operations::occupants::RoomOccupants;
-use conclave_daemon::admin::operations::rooms::{OptionLines, RoomList, RoomOptions, RoomShow};
-use conclave_daemon::admin::rooms::OptionLine;
+use conclave_daemon::admin::operations::rooms::{OptionRows, RoomList, RoomOptions, RoomShow};
+use conclave_daemon::admin::rooms::OptionRow;
 use conclave_daemon::args::WhichNode;
 
 use super::of_room;
@@ -23,8 +23,8 @@ pub(super) fn rooms(node: &WhichNode, ListArgs { prefix, form }: &ListArgs) -> R
 
 /// Lists a room's options with their labels, as in `membersonly=0  Only members may enter`.
 pub(super) fn options(request: RoomShow, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
-    let OptionLines { options } = obtain(node, &RoomOptions(request))?;
-    listing::print(&options, form, "the room has no options", |OptionLine { name, label, values, choices }| {
+    let OptionRows { options } = obtain(node, &RoomOptions(request))?;
+    listing::print(&options, form, "the room has no options", |OptionRow { name, label, values, choices }| {
         let choices = if choices.is_empty() { String::new() } else { format!(": {}", choices.join(", ")) };
         let set = if values.is_empty() { vec![String::new()] } else { values.clone() };
         let set: Vec<String> = set.iter().map(|value| format!("{name}={value}")).collect();

@@ -6,7 +6,7 @@ use std::path::{Path, absolute};
 
 use conclave_config::{SettingFlags, Settings, SettingsError};
 use conclave_daemon::admin::call::{CliError, obtain};
-use conclave_daemon::admin::operations::settings::{ListSettings, SettingLines};
+use conclave_daemon::admin::operations::settings::{ListSettings, SettingRows};
 use conclave_daemon::args::WhichNode;
 use conclave_meta::ServiceSettings;
 use serde_json::{Value, json};
@@ -139,7 +139,7 @@ pub(super) fn read(path: &Path) -> Result<Option<Table>, String> {
 
 /// The cluster's values, which overrule the file's.
 pub(in crate::cli) fn of_cluster(node: &WhichNode) -> Result<ServiceSettings, CliError> {
-    let SettingLines { settings } = obtain(node, &ListSettings {})?;
+    let SettingRows { settings } = obtain(node, &ListSettings {})?;
     Ok(settings.into_iter().map(|line| (line.key, line.value)).collect())
 }
 

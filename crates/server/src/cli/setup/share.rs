@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use conclave_daemon::admin::call::obtain;
-use conclave_daemon::admin::cluster::NodeLine;
+use conclave_daemon::admin::cluster::NodeRow;
 use conclave_daemon::admin::operations::cluster::GetClusterStatus;
 use conclave_daemon::args::WhichNode;
 use serde::{Deserialize, Serialize};
@@ -88,7 +88,7 @@ fn named_files(settings: &Table, dir: &Path) -> Result<NamedFiles, String> {
 }
 
 impl Member {
-    fn of(line: &NodeLine) -> Result<Member, String> {
+    fn of(line: &NodeRow) -> Result<Member, String> {
         match line.peer.parse() {
             Ok(peer) => Ok(Member { peer, serves: line.serves() }),
             Err(_) => {

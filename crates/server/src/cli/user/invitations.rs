@@ -3,7 +3,7 @@
 use clap::Args;
 use conclave_daemon::admin::call::{CliError, obtain};
 use conclave_daemon::admin::operations::invitations::{
-    InvitationLine, InvitationWithdrawn, LinkKind, UserInvitations, UserUninvite,
+    InvitationRow, InvitationWithdrawn, LinkKind, UserInvitations, UserUninvite,
 };
 use conclave_daemon::args::WhichNode;
 use conclave_daemon::terminal;
@@ -21,7 +21,7 @@ pub struct Uninvite {
 
 /// Lists the invitations in the order of their expiry.
 pub(super) fn list(form: &AsJson, node: &WhichNode) -> Result<String, CliError> {
-    let mut lines: Vec<InvitationLine> = listing::all(node, |after| UserInvitations { after })?;
+    let mut lines: Vec<InvitationRow> = listing::all(node, |after| UserInvitations { after })?;
     lines.sort_by_key(|line| line.until);
 
     listing::print(&lines, form, "there are no unused invitations", |line| {

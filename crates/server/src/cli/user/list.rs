@@ -9,7 +9,7 @@ use conclave_daemon::admin::client::AdminClient;
 use conclave_daemon::admin::cluster::utc;
 use conclave_daemon::admin::operations::accounts::UserList;
 use conclave_daemon::admin::operations::logins::source_name;
-use conclave_daemon::admin::operations::suspensions::{AccountLine, UserLines};
+use conclave_daemon::admin::operations::suspensions::{AccountRow, UserRows};
 use conclave_daemon::args::WhichNode;
 use conclave_daemon::terminal::escaped;
 
@@ -31,7 +31,7 @@ pub(super) fn run(UserListArgs { list, long }: &UserListArgs, node: &WhichNode, 
         return names(&mut connect(node)?, list, out);
     }
 
-    let lines = listing::all(node, |after| UserLines(UserList { after, prefix: list.prefix.clone(), or_name: None }))?;
+    let lines = listing::all(node, |after| UserRows(UserList { after, prefix: list.prefix.clone(), or_name: None }))?;
     let text = listing::print(&lines, &list.form, "there are no such accounts", described)?;
     out.write_all(text.as_bytes()).map_err(CliError::Output)
 }
@@ -50,7 +50,7 @@ pub(super) fn names(client: &mut AdminClient, asked: &ListArgs, out: &mut impl W
 }
 
 /// As in `romeo@example.org: ldap, last login 2026-01-31 08:05:09 UTC`.
-fn described(line: &AccountLine) -> String {
+fn described(line: &AccountRow) -> String {
     let time = |seconds: u64| utc(seconds.saturating_mul(1000));
     let mut facts = vec![source_name(line.source).to_owned()];
     facts.extend(line.admin.then(|| "console admin".to_owned()));

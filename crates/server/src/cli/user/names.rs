@@ -3,7 +3,7 @@
 use clap::Args;
 use conclave_daemon::admin::call::{CliError, obtain};
 use conclave_daemon::admin::operations::accounts::WhichAccount;
-use conclave_daemon::admin::operations::names::{NameLine, UserName, UserNames, UserSetName};
+use conclave_daemon::admin::operations::names::{NameRow, UserName, UserNames, UserSetName};
 use conclave_daemon::args::WhichNode;
 use conclave_daemon::terminal;
 
@@ -37,7 +37,7 @@ pub(super) fn list(WithJson { request, form }: &WithJson<UserNames>, node: &Whic
     listing::print(&lines, form, "there are no full names", describe)
 }
 
-fn describe(NameLine { account, full_name, nick }: &NameLine) -> String {
+fn describe(NameRow { account, full_name, nick }: &NameRow) -> String {
     match (full_name, nick) {
         (None, _) => format!("{account} has no full name"),
         (Some(name), None) => format!("{account}: {name}; this gives no valid nick, so the client chooses one"),

@@ -5,7 +5,7 @@ use std::process::{ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use conclave_daemon::admin::call::CliError;
-use conclave_daemon::admin::cluster::{ClusterStatus, NodeLine};
+use conclave_daemon::admin::cluster::{ClusterStatus, NodeRow};
 use conclave_daemon::admin::safe_stop::CanStop;
 use tokio::process::{Child, Command};
 use tokio::time::{sleep, timeout};
@@ -44,7 +44,7 @@ struct Before {
 }
 
 impl Outage {
-    pub(super) fn of(line: &NodeLine, commands: &Commands<'_>, local: u32) -> Result<Outage, CliError> {
+    pub(super) fn of(line: &NodeRow, commands: &Commands<'_>, local: u32) -> Result<Outage, CliError> {
         let (kill, start) = (filled_in(commands.kill, line)?, filled_in(commands.start, line)?);
         if let Some(typo) = misspelt_placeholder(&kill).or_else(|| misspelt_placeholder(&start)) {
             return Err(CliError::Refused(format!("unknown placeholder {{{typo}}}; use {{node}}, {{host}} or {{address}}")));
@@ -196,7 +196,7 @@ impl Outage {
         nodes.iter().all(|node| *node == Some(self.node))
     }
 
-    fn line<'a>(&self, status: &'a ClusterStatus) -> Result<&'a NodeLine, String> {
+    fn line<'a>(&self, status: &'a ClusterStatus) -> Result<&'a NodeRow, String> {
         status.nodes.iter().find(|line| line.node == self.node).ok_or_else(|| format!("there is no node {}", self.node))
     }
 }

@@ -10,7 +10,7 @@ use conclave_daemon::admin::cluster::ClusterStatus;
 use conclave_daemon::admin::operations::accounts::UserList;
 use conclave_daemon::admin::operations::cluster::GetClusterStatus;
 use conclave_daemon::admin::operations::drill::DrillEnd;
-use conclave_daemon::admin::operations::sessions::{SessionLine, SessionList};
+use conclave_daemon::admin::operations::sessions::{SessionRow, SessionList};
 use conclave_daemon::args::WhichNode;
 use conclave_xmpp::{BareJid, DRILL_PREFIX};
 use tokio::task::spawn_blocking;
@@ -81,7 +81,7 @@ impl Site {
         }
     }
 
-    async fn connected(&self, account: &BareJid) -> Result<Option<SessionLine>, String> {
+    async fn connected(&self, account: &BareJid) -> Result<Option<SessionRow>, String> {
         let sessions = self.ask(SessionList { after: None, account: Some(account.to_string()), parked: true }).await?;
         Ok(sessions.rows.into_iter().find(|session| session.parked != Some(Some(true))))
     }

@@ -1,6 +1,6 @@
 //! Nodes that are down with intact disks, and the commands that show the state of a cluster.
 
-use conclave_daemon::admin::cluster::{ClusterHealth, ClusterStatus, GroupLine};
+use conclave_daemon::admin::cluster::{ClusterHealth, ClusterStatus, RaftGroupRow};
 
 use super::content::room;
 use super::page::Section;
@@ -51,13 +51,13 @@ pub fn crash_two(site: &mut Site) -> [usize; 2] {
 fn crash(site: &mut Site, machines: &[usize]) {
     let nodes: Vec<u32> = machines.iter().map(|machine| site.line(*machine).node).collect();
     let keeps_majority =
-        |group: &GroupLine| nodes.iter().filter(|node| group.voters.contains(node)).count() * 2 < group.voters.len();
+        |group: &RaftGroupRow| nodes.iter().filter(|node| group.voters.contains(node)).count() * 2 < group.voters.len();
     let expected: Vec<bool> = site.status().groups.iter().map(keeps_majority).collect();
 
     site.cluster.crash(machines.iter().copied());
 
     let status = site.admin().await_status("leaders only with a majority", |status: &ClusterStatus| {
-        status.groups.iter().map(GroupLine::is_led).eq(expected.iter().copied())
+        status.groups.iter().map(RaftGroupRow::is_led).eq(expected.iter().copied())
     });
     assert_eq!(status.health, ClusterHealth::Unavailable);
 

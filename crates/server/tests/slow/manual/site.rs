@@ -5,7 +5,7 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::time::Duration;
 
-use conclave_daemon::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
+use conclave_daemon::admin::cluster::{ClusterStatus, NodeRow, NodeStands};
 use conclave_preload::{Clock, Disk, Orders};
 use conclave_testkit::{Admin, CLUSTER_LIMIT, Cluster, Machine, Program, poll};
 
@@ -126,7 +126,7 @@ impl Site {
     }
 
     /// What the status says of the newest node at the machine's address.
-    pub fn line(&self, machine: usize) -> NodeLine {
+    pub fn line(&self, machine: usize) -> NodeRow {
         let peer = self.cluster[machine].peer.to_string();
         self.status().nodes.into_iter().rfind(|line| line.peer == peer).unwrap()
     }

@@ -2,7 +2,7 @@
 
 use conclave_accounts::features::offline::Untaken;
 use conclave_cluster::delivery::SharedFrame;
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::edge::{Bounce, EdgeOutput, PATIENCE_MS, Undelivered};
 use conclave_cluster::home::JobResult;
@@ -49,7 +49,7 @@ impl World {
                 EdgeOutput::Bounce(bounce) => self.bounce(&bounce),
                 EdgeOutput::Answered { session: OWN, number, verdict } => {
                     let Some(from) = self.batches.remove(&number) else { continue };
-                    let heard = if let Some(Verdict::Heard(heard)) = verdict { Some(heard) } else { None };
+                    let heard = if let Some(HomeReply::Heard(heard)) = verdict { Some(heard) } else { None };
                     self.later(from, Lane::Confirmations, move |world| {
                         world.finish_job(from, JobResult::Envelopes { to: shard as u16, heard })
                     });

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use conclave_cluster::delivery::room_list::WhichRooms;
-use conclave_config::{ErrorList, ServiceTerms};
+use conclave_config::{ErrorList, ParsedServiceSettings};
 use conclave_muc::Context;
 use conclave_muc::archive::Retention;
 use conclave_muc::import_export::{ArchivePage, ImportMark, ImportPlan, LIVE_MARK, LaterDecisions, OLDER_MARK, RoomHead};
@@ -31,7 +31,7 @@ const UNFINISHED: &str = "the room got a message before its import had ended, so
 
 /// What the cluster can take.
 #[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
-pub struct ImportTerms {
+pub struct ImportSettings {
     pub domain: String,
     pub service_domain: String,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -167,24 +167,24 @@ pub struct ExportRoom {
 }
 
 #[derive(Serialize, Deserialize)]
-pub struct GetImportTerms {}
+pub struct GetImportSettings {}
 
-impl ImportTerms {
+impl ImportSettings {
     pub fn room_domains(&self) -> impl Iterator<Item = &str> {
         [&self.service_domain].into_iter().chain(&self.more_service_domains).map(String::as_str)
     }
 }
 
-impl Query for GetImportTerms {
-    async fn read(self, context: &AdminContext<'_>) -> AdminResult<ImportTerms> {
+impl Query for GetImportSettings {
+    async fn read(self, context: &AdminContext<'_>) -> AdminResult<ImportSettings> {
         let node = context.node();
         let (service, meta) = (node.hub.service(), node.cluster.meta().borrow().clone());
         let (rooms, _) = in_time(node.list(WhichRooms::new(String::new(), u32::MAX))).await?;
-        let limits = ServiceTerms::read(meta.service(), &node.settings.of_the_service()).0.limits;
+        let limits = ParsedServiceSettings::read(meta.service(), &node.settings.of_the_service()).0.limits;
         let left_here = limits.archive_bytes_max.saturating_sub(node.archives.disk_bytes());
         let replicas = meta.topology().shard_replicas();
         let nodes = meta.topology().nodes().len().max(replicas) as u64;
-        Ok(ImportTerms {
+        Ok(ImportSettings {
             domain: node.settings.domain.to_string(),
             service_domain: node.settings.service_domain.to_string(),
             more_service_domains: service.domains.more_rooms.iter().map(BareJid::to_string).collect(),

@@ -11,7 +11,7 @@ use super::{RoomDestroy, RoomIdle, RoomList, RoomOptions, RoomShow};
 use crate::admin::api::reply::Cursor;
 use crate::admin::api::schema::{After, IdleDays, JidPrefix, ReasonText};
 use crate::admin::pages::Row;
-use crate::admin::rooms::{IdleRoomLine, RoomRow, RoomShown};
+use crate::admin::rooms::{IdleRoomRow, RoomRow, RoomShown};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Operation, Page, Query, Reason, Request, changes};
 
 /// Lists all rooms or the idle ones.
@@ -31,10 +31,10 @@ pub struct ListRooms {
 #[schemars(with = "ListedRoomSchema")]
 pub enum ListedRoom {
     Any(RoomRow),
-    Idle(IdleRoomLine),
+    Idle(IdleRoomRow),
 }
 
-/// Describes the rows of both lists of rooms: `RoomRow` and `IdleRoomLine`.
+/// Describes the rows of both lists of rooms: `RoomRow` and `IdleRoomRow`.
 #[derive(Serialize, JsonSchema)]
 struct ListedRoomSchema {
     #[serde(flatten)]

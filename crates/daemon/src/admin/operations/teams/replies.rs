@@ -12,7 +12,7 @@ use crate::admin::api::schema::Affiliation;
 use crate::admin::pages::row;
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
-pub struct GroupLine {
+pub struct TeamRow {
     /// Names the group in paths and invitations. A later group gets another, unless a backup is restored
     pub id: u64,
     /// The name that contact lists show
@@ -30,13 +30,13 @@ pub struct GroupLine {
     pub rooms: Vec<String>,
 }
 
-row!(GroupLine.name in "groups");
+row!(TeamRow.name in "groups");
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 #[schemars(title = "AccountGroup")]
 pub struct GroupShown {
     #[serde(flatten)]
-    pub line: GroupLine,
+    pub line: TeamRow,
     /// The bare JIDs of the members
     pub members: Vec<String>,
     /// The shards that have not followed the last change of the groups yet. `unfit` and `remaining` lack their part
@@ -44,7 +44,7 @@ pub struct GroupShown {
     /// What the members lack, because a list is full
     pub unfit: UnfitItems,
     /// After a removal: up to 1,000 affiliations that the accounts still have in the rooms
-    pub remaining: Vec<RemainingLine>,
+    pub remaining: Vec<RemainingRow>,
     #[serde(default, skip_serializing_if = "Effect::is_empty")]
     pub effect: Effect,
 }
@@ -60,7 +60,7 @@ pub struct UnfitItems {
 }
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
-pub struct RemainingLine {
+pub struct RemainingRow {
     /// The address of the room
     pub room: String,
     /// The bare JID of the account
@@ -70,9 +70,9 @@ pub struct RemainingLine {
     pub affiliation: String,
 }
 
-impl From<&Team> for GroupLine {
-    fn from(team: &Team) -> GroupLine {
-        GroupLine {
+impl From<&Team> for TeamRow {
+    fn from(team: &Team) -> TeamRow {
+        TeamRow {
             id: team.id,
             name: team.name.clone(),
             contacts: team.has_contacts,
@@ -95,14 +95,14 @@ impl GroupShown {
             members: team.members.iter().map(BareJid::to_string).collect(),
             pending,
             unfit: UnfitItems { contacts: unfit.contacts, bookmarks: unfit.bookmarks, affiliations: unfit.affiliations },
-            remaining: remaining.into_iter().take(REMAINING_MAX).map(RemainingLine::from).collect(),
+            remaining: remaining.into_iter().take(REMAINING_MAX).map(RemainingRow::from).collect(),
             effect: Effect::default(),
         }
     }
 }
 
-impl From<RemainingAffiliation> for RemainingLine {
-    fn from(RemainingAffiliation { room, jid, affiliation }: RemainingAffiliation) -> RemainingLine {
-        RemainingLine { room: room.to_string(), jid: jid.to_string(), affiliation: affiliation.as_str().to_owned() }
+impl From<RemainingAffiliation> for RemainingRow {
+    fn from(RemainingAffiliation { room, jid, affiliation }: RemainingAffiliation) -> RemainingRow {
+        RemainingRow { room: room.to_string(), jid: jid.to_string(), affiliation: affiliation.as_str().to_owned() }
     }
 }

@@ -6,7 +6,7 @@ use conclave_node::Node;
 use conclave_node::accounts::AccountError;
 use conclave_xmpp::{BareJid, Timestamp};
 
-use super::{Kind, Selection, TrashLine, missing, shown_time};
+use super::{Kind, Selection, TrashRow, missing, shown_time};
 use crate::admin::{AdminContext, AdminError, AdminResult};
 
 /// An id is this and the time of the deletion. So it never names a later deletion of the same name.
@@ -34,7 +34,7 @@ impl Kind for Accounts {
         parse_id(text).is_some()
     }
 
-    async fn list(&self, node: &Node, selection: &Selection<'_>) -> AdminResult<Vec<TrashLine>> {
+    async fn list(&self, node: &Node, selection: &Selection<'_>) -> AdminResult<Vec<TrashRow>> {
         let meta = node.cluster.meta().borrow().clone();
         let first = selection.after.and_then(parse_id).map_or(Timestamp(0), |after| after.plus(1));
 
@@ -48,7 +48,7 @@ impl Kind for Accounts {
         Ok(Vec::from_iter(trashed.map(|trashed| line(node, &account, trashed))))
     }
 
-    async fn with_id(&self, node: &Node, id: &str) -> AdminResult<Option<TrashLine>> {
+    async fn with_id(&self, node: &Node, id: &str) -> AdminResult<Option<TrashRow>> {
         Ok(with_id(node, id).map(|Deleted { account, trashed }| line(node, &account, trashed)))
     }
 
@@ -87,17 +87,17 @@ fn with_id(node: &Node, id: &str) -> Option<Deleted> {
     (trashed.since == since).then(|| Deleted { account: account.clone(), trashed })
 }
 
-fn line(node: &Node, account: &BareJid, Trashed { since, erases_files, is_by_user }: Trashed) -> TrashLine {
+fn line(node: &Node, account: &BareJid, Trashed { since, erases_files, is_by_user }: Trashed) -> TrashRow {
     let by = if is_by_user { " by its user" } else { "" };
     let files = if erases_files { " with its files" } else { "" };
 
-    TrashLine {
+    TrashRow {
         id: format!("{PREFIX}{}", since.0),
         kind: Accounts.name().to_owned(),
         name: account.to_string(),
         cause: format!("deleted{by}{files} at {}", shown_time(since)),
         actor: is_by_user.then(|| account.to_string()),
         seconds_left: node.erasure.trash_calendar().left_ms(since) / 1000,
-        ..TrashLine::default()
+        ..TrashRow::default()
     }
 }

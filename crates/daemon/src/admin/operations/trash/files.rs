@@ -1,14 +1,14 @@
 //! The uploaded files in the trash.
 
 use conclave_accounts::files::{FileAction, FileRecord, TrashCause};
-use conclave_cluster::delivery::trash::{TrashedFileLine, WantedFiles};
+use conclave_cluster::delivery::trash::{TrashedFileRow, WantedFiles};
 use conclave_meta::ApiRight;
 use conclave_node::Node;
 use conclave_node::sessions::transfers::TrashPlace;
 use conclave_xmpp::Feature;
 use futures_util::future::try_join_all;
 
-use super::{Kind, Selection, TrashLine, missing, shown_time, silent_home};
+use super::{Kind, Selection, TrashRow, missing, shown_time, silent_home};
 use crate::admin::{AdminContext, AdminError, AdminResult};
 
 const PREFIX: &str = "file-";
@@ -18,7 +18,7 @@ pub(super) struct Files;
 
 struct Trashed {
     shard: u16,
-    file: TrashedFileLine,
+    file: TrashedFileRow,
 }
 
 #[tonic::async_trait]
@@ -39,7 +39,7 @@ impl Kind for Files {
         true
     }
 
-    async fn list(&self, node: &Node, selection: &Selection<'_>) -> AdminResult<Vec<TrashLine>> {
+    async fn list(&self, node: &Node, selection: &Selection<'_>) -> AdminResult<Vec<TrashRow>> {
         let after = selection.after.and_then(parse_id);
         let first_of = |shard| match after {
             Some(TrashPlace { shard: reached, slot: (epoch, entry) }) if reached == shard => (epoch, entry.saturating_add(1)),
@@ -54,12 +54,12 @@ impl Kind for Files {
         Ok(lists.iter().flatten().filter_map(Trashed::line).take(selection.wanted).collect())
     }
 
-    async fn with_id(&self, node: &Node, id: &str) -> AdminResult<Option<TrashLine>> {
+    async fn with_id(&self, node: &Node, id: &str) -> AdminResult<Option<TrashRow>> {
         Ok(with_id(node, id).await?.as_ref().and_then(Trashed::line))
     }
 
     /// The list takes any part of a name.
-    async fn named(&self, node: &Node, name: &str) -> AdminResult<Vec<TrashLine>> {
+    async fn named(&self, node: &Node, name: &str) -> AdminResult<Vec<TrashRow>> {
         let selection = Selection { after: None, name: Some(name), wanted: usize::MAX, with_temporary: false };
         let mut lines = self.list(node, &selection).await?;
         lines.retain(|line| line.name == name);
@@ -115,7 +115,7 @@ async fn change(node: &Node, id: &str, action: FileAction) -> AdminResult<Option
 }
 
 impl Trashed {
-    fn line(&self) -> Option<TrashLine> {
+    fn line(&self) -> Option<TrashRow> {
         let record = &self.file.record;
         let trashed = record.trashed?;
         let end = match trashed.cause {
@@ -124,7 +124,7 @@ impl Trashed {
             TrashCause::Deleted => "deleted",
         };
 
-        Some(TrashLine {
+        Some(TrashRow {
             id: id_of(TrashPlace { shard: self.shard, slot: record.slot }),
             kind: Files.name().to_owned(),
             name: record.name.to_string(),
@@ -132,7 +132,7 @@ impl Trashed {
             actor: (trashed.cause == TrashCause::Retracted).then(|| record.owner.to_string()),
             bytes: record.size,
             seconds_left: self.file.left_ms / 1000,
-            ..TrashLine::default()
+            ..TrashRow::default()
         })
     }
 }

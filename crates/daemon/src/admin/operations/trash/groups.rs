@@ -9,7 +9,7 @@ use conclave_node::membership::MetaError;
 use conclave_node::edge::hub::team_logins::HOMES_WAIT_MAX;
 use conclave_xmpp::{BareJid, Feature};
 
-use super::{Kind, Selection, TrashLine, missing, shown_time};
+use super::{Kind, Selection, TrashRow, missing, shown_time};
 use crate::admin::operations::listed;
 use crate::admin::operations::teams::{check_room, confirmed_meta};
 use crate::admin::{AdminContext, AdminError, AdminResult};
@@ -34,7 +34,7 @@ impl Kind for Groups {
         parse_id(text).is_some()
     }
 
-    async fn list(&self, node: &Node, selection: &Selection<'_>) -> AdminResult<Vec<TrashLine>> {
+    async fn list(&self, node: &Node, selection: &Selection<'_>) -> AdminResult<Vec<TrashRow>> {
         let meta = node.cluster.meta().borrow().clone();
         let after = selection.after.and_then(parse_id);
         let name = selection.name.map(str::to_lowercase);
@@ -44,7 +44,7 @@ impl Kind for Groups {
         Ok(wanted.take(selection.wanted).map(|trashed| line(node, trashed)).collect())
     }
 
-    async fn with_id(&self, node: &Node, id: &str) -> AdminResult<Option<TrashLine>> {
+    async fn with_id(&self, node: &Node, id: &str) -> AdminResult<Option<TrashRow>> {
         Ok(with_id(node, id).map(|trashed| line(node, &trashed)))
     }
 
@@ -83,14 +83,14 @@ fn with_id(node: &Node, id: &str) -> Option<TrashedTeam> {
     node.cluster.meta().borrow().teams().get_trashed(parse_id(id)?).cloned()
 }
 
-fn line(node: &Node, TrashedTeam { team, since }: &TrashedTeam) -> TrashLine {
-    TrashLine {
+fn line(node: &Node, TrashedTeam { team, since }: &TrashedTeam) -> TrashRow {
+    TrashRow {
         id: format!("{PREFIX}{}", team.id),
         kind: Groups.name().to_owned(),
         name: team.name.clone(),
         cause: format!("deleted at {}", shown_time(*since)),
         seconds_left: node.erasure.trash_calendar().left_ms(*since) / 1000,
-        ..TrashLine::default()
+        ..TrashRow::default()
     }
 }
 

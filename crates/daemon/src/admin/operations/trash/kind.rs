@@ -3,7 +3,7 @@
 use conclave_meta::ApiRight;
 use conclave_node::Node;
 
-use super::{PAGE_ITEMS, TrashLine};
+use super::{PAGE_ITEMS, TrashRow};
 use crate::admin::{AdminContext, AdminResult};
 
 #[tonic::async_trait]
@@ -23,13 +23,13 @@ pub(super) trait Kind: Sync {
     }
 
     /// The order must be stable, even if the item of the cursor has left the trash.
-    async fn list(&self, node: &Node, selection: &Selection<'_>) -> AdminResult<Vec<TrashLine>>;
+    async fn list(&self, node: &Node, selection: &Selection<'_>) -> AdminResult<Vec<TrashRow>>;
 
     /// The item with this id. It need not be measured.
-    async fn with_id(&self, node: &Node, id: &str) -> AdminResult<Option<TrashLine>>;
+    async fn with_id(&self, node: &Node, id: &str) -> AdminResult<Option<TrashRow>>;
 
     /// The items that an operator may mean by `name`.
-    async fn named(&self, node: &Node, name: &str) -> AdminResult<Vec<TrashLine>> {
+    async fn named(&self, node: &Node, name: &str) -> AdminResult<Vec<TrashRow>> {
         self.list(node, &Selection { after: None, name: Some(name), wanted: PAGE_ITEMS, with_temporary: false }).await
     }
 

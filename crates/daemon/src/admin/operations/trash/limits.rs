@@ -5,7 +5,7 @@ use conclave_meta::{AS_ARCHIVE, ApiRight, Limit};
 use conclave_node::Node;
 use conclave_node::storage::erasure::{LISTED_LIMITS, Overdue};
 
-use super::{Kind, Selection, TrashLine, check_person, missing, silent};
+use super::{Kind, Selection, TrashRow, check_person, missing, silent};
 use crate::admin::operations::settings::SetSetting;
 use crate::admin::{AdminContext, AdminError, AdminResult};
 
@@ -26,7 +26,7 @@ impl Kind for Limits {
         named(text).is_some()
     }
 
-    async fn list(&self, node: &Node, selection: &Selection<'_>) -> AdminResult<Vec<TrashLine>> {
+    async fn list(&self, node: &Node, selection: &Selection<'_>) -> AdminResult<Vec<TrashRow>> {
         let after = selection.after.and_then(named);
         let is_wanted = |limit: &Limit| Some(*limit) > after && selection.name.is_none_or(|name| name == limit.key());
         if !LISTED_LIMITS.iter().any(is_wanted) {
@@ -35,11 +35,11 @@ impl Kind for Limits {
 
         let described = node.erasure.describe(true, &[]).await;
         let lines = described.overdue.values().filter(|overdue| is_wanted(&overdue.limit)).filter_map(|one| line(node, one));
-        Ok(lines.map(|line| TrashLine { silent_nodes: described.silent.clone(), ..line }).collect())
+        Ok(lines.map(|line| TrashRow { silent_nodes: described.silent.clone(), ..line }).collect())
     }
 
     /// Finds a limit that hides nothing too, so that a repeated undo or erasure is harmless.
-    async fn with_id(&self, _: &Node, id: &str) -> AdminResult<Option<TrashLine>> {
+    async fn with_id(&self, _: &Node, id: &str) -> AdminResult<Option<TrashRow>> {
         Ok(named(id).map(bare_line))
     }
 
@@ -61,13 +61,13 @@ fn named(item: &str) -> Option<Limit> {
     Limit::named(item).filter(|limit| LISTED_LIMITS.contains(limit))
 }
 
-fn bare_line(limit: Limit) -> TrashLine {
+fn bare_line(limit: Limit) -> TrashRow {
     let name = limit.key().to_owned();
-    TrashLine { id: name.clone(), kind: Limits.name().to_owned(), name, ..TrashLine::default() }
+    TrashRow { id: name.clone(), kind: Limits.name().to_owned(), name, ..TrashRow::default() }
 }
 
 /// `None` if there is nothing to undo or to erase.
-fn line(node: &Node, Overdue { limit, hold, bytes }: &Overdue) -> Option<TrashLine> {
+fn line(node: &Node, Overdue { limit, hold, bytes }: &Overdue) -> Option<TrashRow> {
     let cause = match hold.cause {
         HoldCause::Lowered(0) => format!("lowered from no limit to {}", node.erasure.value_of(*limit)),
         HoldCause::Lowered(former) => format!("lowered from {former} to {}", node.erasure.value_of(*limit)),
@@ -76,7 +76,7 @@ fn line(node: &Node, Overdue { limit, hold, bytes }: &Overdue) -> Option<TrashLi
         HoldCause::NewReplica => "expired, but new on a node".to_owned(),
     };
 
-    Some(TrashLine { cause, bytes: *bytes, seconds_left: hold.left_ms / 1000, ..bare_line(*limit) })
+    Some(TrashRow { cause, bytes: *bytes, seconds_left: hold.left_ms / 1000, ..bare_line(*limit) })
 }
 
 /// Sets a lowered limit back. A node that is down must not prevent that, so the samples of the others decide then.

@@ -11,7 +11,7 @@ use conclave_node::Node;
 use conclave_node::storage::erasure::ArchiveAt;
 use conclave_xmpp::{BareJid, Feature};
 
-use super::{Kind, Selection, TrashLine, groups, missing, shown_time, silent_home};
+use super::{Kind, Selection, TrashRow, groups, missing, shown_time, silent_home};
 use crate::admin::operations::import_export::shortened;
 use crate::admin::rooms::Rooms as _;
 use crate::admin::{AdminContext, AdminError, AdminResult};
@@ -39,7 +39,7 @@ impl Filter<'_> {
 
 pub(crate) struct Trashed {
     pub shard: u16,
-    pub line: trash::TrashLine,
+    pub line: trash::TrashedRoomRow,
 }
 
 #[tonic::async_trait]
@@ -56,7 +56,7 @@ impl Kind for Rooms {
         RoomId::parse(text).is_some()
     }
 
-    async fn list(&self, node: &Node, selection: &Selection<'_>) -> AdminResult<Vec<TrashLine>> {
+    async fn list(&self, node: &Node, selection: &Selection<'_>) -> AdminResult<Vec<TrashRow>> {
         let Ok(room) = selection.name.map(|name| node.domains().room(name)).transpose() else { return Ok(Vec::new()) };
         let trashed = page(
             node,
@@ -82,12 +82,12 @@ impl Kind for Rooms {
         Ok(lines)
     }
 
-    async fn with_id(&self, node: &Node, id: &str) -> AdminResult<Option<TrashLine>> {
+    async fn with_id(&self, node: &Node, id: &str) -> AdminResult<Option<TrashRow>> {
         Ok(with_id(node, id).await?.as_ref().map(Trashed::line))
     }
 
     /// A destroyed room's address often gets temporary rooms, because clients keep joining it. Those count only if no other does.
-    async fn named(&self, node: &Node, name: &str) -> AdminResult<Vec<TrashLine>> {
+    async fn named(&self, node: &Node, name: &str) -> AdminResult<Vec<TrashRow>> {
         let Ok(room) = node.domains().room(name) else { return Ok(Vec::new()) };
         let (temporary, persistent): (Vec<_>, Vec<_>) =
             at(node, &room).await?.into_iter().partition(|one| one.line.end.is_temporary);
@@ -143,15 +143,15 @@ impl Trashed {
         }
     }
 
-    fn line(&self) -> TrashLine {
-        TrashLine {
+    fn line(&self) -> TrashRow {
+        TrashRow {
             id: self.id().to_string(),
             kind: Rooms.name().to_owned(),
             name: self.line.room.to_string(),
             cause: self.cause(),
             actor: self.line.end.actor.as_ref().map(BareJid::to_string),
             seconds_left: self.line.left_ms / 1000,
-            ..TrashLine::default()
+            ..TrashRow::default()
         }
     }
 }
@@ -275,7 +275,7 @@ async fn check_rooms_max(node: &Node) -> Result<(), AdminError> {
 /// Also takes the room's archive from its tombstone, unless a later room has added to it. That comes first, so that a repeat
 /// after a failure still finds the room.
 async fn erase_one(node: &Node, trashed: &Trashed) -> Result<(), AdminError> {
-    let trash::TrashLine { id, room, archive, .. } = &trashed.line;
+    let trash::TrashedRoomRow { id, room, archive, .. } = &trashed.line;
     let is_shared = at(node, room).await?.iter().any(|other| other.line.id > *id && other.line.archive == *archive);
     if archive.is_some() && !is_shared {
         erase_kept_archive(node, room, *archive).await?;

@@ -20,7 +20,7 @@ import { badge } from "../ui/widgets.js";
  * @property {number} commit_micros
  */
 /**
- * @typedef {object} NodeLine
+ * @typedef {object} NodeRow
  * @property {number} node
  * @property {string} stands
  * @property {boolean} [leaves_gradually]
@@ -56,7 +56,7 @@ import { badge } from "../ui/widgets.js";
  * @property {{ nodes: number, summary: string }} survives
  * @property {string[]} reasons
  * @property {string[]} warnings
- * @property {NodeLine[]} nodes
+ * @property {NodeRow[]} nodes
  * @property {RaftGroup[]} groups
  * @property {number | null} last_backup
  * @property {number | null} last_verified
@@ -151,13 +151,13 @@ export function healthBadge() {
 
 /**
  * A node that is being removed serves until its shards have moved.
- * @param {NodeLine} line
+ * @param {NodeRow} line
  */
 export function serves(line) {
   return line.stands === "serving" || (line.stands === "leaving" && line.leaves_gradually === true);
 }
 
-/** @param {NodeLine} line */
+/** @param {NodeRow} line */
 export function isAway(line) {
   return line.stands === "down" || line.stands === "silent";
 }

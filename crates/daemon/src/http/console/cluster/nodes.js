@@ -9,7 +9,7 @@ import { badge, button, row, small } from "../ui/widgets.js";
 import { isAway, monitor, serves } from "./monitor.js";
 
 /** @import { Tone } from "../ui/widgets.js" */
-/** @import { Figures, NodeLine, Status } from "./monitor.js" */
+/** @import { Figures, NodeRow, Status } from "./monitor.js" */
 
 /** @param {Status} status */
 export function nodesByZone({ nodes, time }) {
@@ -24,7 +24,7 @@ export function nodesByZone({ nodes, time }) {
   return el("div", { class: "nodes" }, sections);
 }
 
-/** @param {NodeLine} line @param {number} now */
+/** @param {NodeRow} line @param {number} now */
 function nodeCard(line, now) {
   const state = line.stands === "silent" ? "not responding" : line.stands;
   const alarms = Object.keys(line.figures?.alarms ?? {});
@@ -39,7 +39,7 @@ function nodeCard(line, now) {
   return el("article", { class: `card node ${tone}` }, title, drainButton(line), el("p", {}, facts));
 }
 
-/** @param {NodeLine} line @param {string[]} alarms @returns {Tone} */
+/** @param {NodeRow} line @param {string[]} alarms @returns {Tone} */
 function toneOf(line, alarms) {
   if (monitor.isStale || line.stands === "invited") return "plain";
   if (isAway(line)) return "bad";
@@ -55,7 +55,7 @@ function load({ sessions, rooms, disk_free, began_ms }, now) {
   return small(`${plural(sessions, "client")}, ${plural(rooms, "room")}`, disk, `, up ${duration(now - began_ms / 1000)}`);
 }
 
-/** @param {NodeLine} line */
+/** @param {NodeRow} line */
 function drainButton(line) {
   if (!may("operate") || monitor.isStale) return null;
 

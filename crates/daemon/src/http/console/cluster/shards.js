@@ -4,7 +4,7 @@ import { el } from "../ui/dom.js";
 import { card } from "../ui/widgets.js";
 import { isAway, isLed } from "./monitor.js";
 
-/** @import { NodeLine, RaftGroup, Status } from "./monitor.js" */
+/** @import { NodeRow, RaftGroup, Status } from "./monitor.js" */
 
 /** Under load, a sound replica is often a few entries behind. */
 const BEHIND_ENTRIES_MAX = 100;
@@ -34,7 +34,7 @@ export function shardMap({ nodes, groups }) {
   return card("Shards", el("div", { class: "shards", tabindex: 0, role: "group", "aria-label": "Replicas" }, table), legend);
 }
 
-/** @param {RaftGroup} group @param {NodeLine} line @returns {State | null} */
+/** @param {RaftGroup} group @param {NodeRow} line @returns {State | null} */
 function stateOf(group, line) {
   const isLearner = group.learners.includes(line.node);
   if (!isLearner && !group.voters.includes(line.node)) return null;

@@ -10,7 +10,7 @@ import { PRIVATE_ROOM, roomNameFields } from "./room_actions.js";
 
 /** @typedef {{ id: number, name: string }} GroupName */
 /** @typedef {{ contacts: boolean, ldap: boolean, ldap_filter?: string }} GroupOptions */
-/** @typedef {GroupName & GroupOptions & { member_count: number, rooms: string[] }} GroupLine */
+/** @typedef {GroupName & GroupOptions & { member_count: number, rooms: string[] }} TeamRow */
 /** @typedef {{ pending: number[], remaining?: { room: string, jid: string, affiliation: string }[] }} Progress */
 /** @typedef {{ members: string[], rooms: string[], unfit: Record<string, number> }} GroupContent */
 /** @typedef {GroupName & GroupOptions & GroupContent & Progress} Group */
@@ -20,7 +20,7 @@ const NAMES_MAX = 10;
 
 /** Fetches all groups, of which there are at most 500, and sorts them by name. */
 export async function allGroups() {
-  /** @type {GroupLine[]} */
+  /** @type {TeamRow[]} */
   const groups = await getAll("/groups", "groups");
   return groups.sort((a, b) => a.name.localeCompare(b.name));
 }

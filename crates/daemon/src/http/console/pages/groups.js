@@ -12,11 +12,11 @@ import { allGroups, groupOptions, report } from "./group_actions.js";
 import { invite } from "./invitations.js";
 import { followTitle } from "./room_actions.js";
 
-/** @import { Group, GroupLine } from "./group_actions.js" */
+/** @import { Group, TeamRow } from "./group_actions.js" */
 
 export function groupsPage() {
   const search = searchBox("Find a group", () => list.restart());
-  const matches = (/** @type {GroupLine} */ group) => group.name.toLowerCase().includes(search.value.trim().toLowerCase());
+  const matches = (/** @type {TeamRow} */ group) => group.name.toLowerCase().includes(search.value.trim().toLowerCase());
 
   const list = pagedList({
     columns: ["Group", "Members", "Rooms", "Actions"],
@@ -35,7 +35,7 @@ export function groupsPage() {
   ];
 }
 
-/** @param {GroupLine} group */
+/** @param {TeamRow} group */
 function groupCells(group) {
   return [
     itemLink("groups", group.id, group.name),

@@ -8,7 +8,7 @@ import { field, input, optional } from "../ui/fields.js";
 import { button, small, table } from "../ui/widgets.js";
 
 /** @import { Content } from "../ui/dom.js" */
-/** @typedef {{ account: string, full_name: string | null, nick: string | null }} NameLine */
+/** @typedef {{ account: string, full_name: string | null, nick: string | null }} NameRow */
 
 /** The largest page of the API. */
 const PAGE_ITEMS = 200;
@@ -26,7 +26,7 @@ export function fullNameField(hint, value = "") {
   return field("Full name (optional)", input("full_name", { value, dir: "auto", autocapitalize: "words" }), hint);
 }
 
-/** @param {NameLine} line */
+/** @param {NameRow} line */
 export function nameTable(line) {
   const cells = [
     line.full_name ? el("bdi", {}, line.full_name) : small("None"),
@@ -55,7 +55,7 @@ export async function namesOfMembers(group) {
   return names;
 }
 
-/** @param {NameLine} line */
+/** @param {NameRow} line */
 function editName({ account, full_name }) {
   ask({
     title: `Edit the name of ${account}`,

@@ -12,7 +12,7 @@ import { nameTable } from "./names.js";
 import { accountLine } from "./person_picker.js";
 import { AFFILIATIONS, roomLink } from "./room_actions.js";
 
-/** @import { GroupLine } from "./group_actions.js" */
+/** @import { TeamRow } from "./group_actions.js" */
 
 /** @param {string} name */
 export function personPage(name) {
@@ -66,7 +66,7 @@ function groups(account) {
   const list = pagedList({
     columns: ["Group", "Members", "Actions"],
     fetch: () => getPage("/groups", "groups", { account }),
-    /** @param {GroupLine} group */
+    /** @param {TeamRow} group */
     cells: (group) => [
       itemLink("groups", group.id, group.name),
       number(group.member_count),

@@ -3,7 +3,7 @@
 use std::sync::mpsc::Sender;
 
 use conclave_accounts::features::push::{PhoneRooms, PushRequest, WakeRule};
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::journal::push_watch::PushWatch;
 use conclave_xmpp::urgency::Urgency;
@@ -30,7 +30,7 @@ impl Phone {
     pub fn ask_if_due(&mut self, hub: &Hub, handle: &SessionHandle, is_parked: bool, changed: &Sender<u64>) {
         let failed = match self.asked.as_mut().map(|(urgency, answer)| (*urgency, answer.try_recv())) {
             Some((_, Err(TryRecvError::Empty))) => return,
-            Some((_, Ok(Some(Verdict::Done)))) | None => None,
+            Some((_, Ok(Some(HomeReply::Done)))) | None => None,
             Some((urgency, _)) => Some(urgency),
         };
         let due = self.poll(handle, is_parked, changed);

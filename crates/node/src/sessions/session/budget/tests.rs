@@ -16,7 +16,7 @@ fn table() -> SessionTable {
     let service = Arc::new(Service { budgets, admins: vec![BareJid::parse("admin@h").unwrap()], ..Service::default() });
     let home = HomeSettings { grace_ms: 0, sessions_per_account_max: 32, feature_level: FEATURE_LEVEL };
     table.budgets.follow(
-        watch::channel(HomeTerms {
+        watch::channel(NodeHomeSettings {
             service,
             home,
             known_relays: Vec::new(),

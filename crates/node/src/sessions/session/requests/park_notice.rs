@@ -7,7 +7,7 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::home::parking_notice;
 use conclave_xmpp::BareJid;
 use tokio::time::sleep;
@@ -48,7 +48,7 @@ impl ParkingNotices {
             let answers: Vec<_> = self.rooms.iter().filter_map(tell).collect();
             for (shard, home, answer) in answers {
                 match answer.await {
-                    Ok(Some(Verdict::Done)) => _ = told.insert(shard, home),
+                    Ok(Some(HomeReply::Done)) => _ = told.insert(shard, home),
                     Ok(Some(_)) => _ = self.rooms.remove(&shard),
                     Ok(None) | Err(_) => {}
                 }

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use conclave_accounts::{AccountIq, vcard};
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::answer::HomeReply;
 use conclave_cluster::delivery::pairs::VCardOf;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::crowded;
@@ -28,7 +28,7 @@ impl Requests {
             hub.ask(&handle, hub.shard_of(&room), RequestKind::Room(room, Stanza::Iq(iq.clone()).into()), Default::default());
         tasks::spawn(async move {
             // Only `AskAccount` needs more work. In all other cases, the room or the edge has already answered the client.
-            if let Ok(Some(Verdict::AskAccount(account))) = judged.await {
+            if let Ok(Some(HomeReply::AskAccount(account))) = judged.await {
                 answer_get(&hub, &handle, AccountIq { account, sender: handle.session.jid.clone(), iq }).await;
             }
             drop(turn);

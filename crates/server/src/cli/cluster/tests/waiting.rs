@@ -47,12 +47,12 @@ fn scripted_cluster(script: impl Fn(bool, usize) -> ClusterStatus + Send + 'stat
 }
 
 /// The same cluster after a change to every node.
-fn with(mut status: ClusterStatus, change: impl Fn(&mut NodeLine)) -> ClusterStatus {
+fn with(mut status: ClusterStatus, change: impl Fn(&mut NodeRow)) -> ClusterStatus {
     status.nodes.iter_mut().for_each(change);
     ClusterStatus::new(status.cluster, 1, status.feature_level, status.nodes, status.groups)
 }
 
-fn alarmed(line: &mut NodeLine) {
+fn alarmed(line: &mut NodeRow) {
     let alarms = BTreeMap::from([("open_files".to_owned(), "no file descriptors are left".to_owned())]);
     line.figures = three().nodes.remove(0).figures.map(|figures| NodeFigures { alarms, ..figures });
 }

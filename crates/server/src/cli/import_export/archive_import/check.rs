@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use conclave_daemon::admin::operations::import_export::ImportTerms;
+use conclave_daemon::admin::operations::import_export::ImportSettings;
 use conclave_xmpp::archive::file_retractions::{Retraction, is_wiped};
 use conclave_xmpp::{Element, Timestamp};
 
@@ -24,7 +24,7 @@ pub(in crate::cli::import_export) struct ArchiveCheck<'a> {
     /// The room or the account, for the report.
     name: String,
     kind: Kind,
-    terms: &'a ImportTerms,
+    terms: &'a ImportSettings,
     report: &'a Report,
     now: Timestamp,
     present: PresentArchive,
@@ -98,7 +98,7 @@ struct Tally {
 }
 
 impl<'a> ArchiveCheck<'a> {
-    pub fn new(name: String, kind: Kind, present: PresentArchive, terms: &'a ImportTerms, report: &'a Report) -> Self {
+    pub fn new(name: String, kind: Kind, present: PresentArchive, terms: &'a ImportSettings, report: &'a Report) -> Self {
         // A message that has expired since the command's start is hidden, and must not count as missing.
         let now = conclave_node::ticks::wall_clock();
         let since = if terms.archives_since == 0 { 0 } else { terms.archives_since + now.0.saturating_sub(terms.asked_at.0) };

@@ -3,7 +3,7 @@
 use std::os::unix::net::SocketAddr;
 use std::path::Path;
 
-use conclave_config::{Member, ServiceTerms, Settings};
+use conclave_config::{Member, ParsedServiceSettings, Settings};
 use conclave_daemon::admin;
 use conclave_daemon::run::data_directory::{self, nearest};
 use conclave_daemon::run::{StartError, mounts};
@@ -68,7 +68,7 @@ pub(super) fn free_space(settings: &Settings, cluster: &ServiceSettings, finding
     } else {
         findings.ok("disk", figures);
     }
-    let archives = ServiceTerms::read(cluster, &settings.of_the_service()).0.limits.archive_bytes_max;
+    let archives = ParsedServiceSettings::read(cluster, &settings.of_the_service()).0.limits.archive_bytes_max;
     if archives > size {
         findings.warn("disk", format!("`archive_bytes_max` is {archives}, more than the whole disk; lower it"));
     }

@@ -8,7 +8,7 @@ use conclave_config::Settings;
 use conclave_daemon::admin::client::AdminClient;
 use conclave_daemon::admin::cluster::ClusterStatus;
 use conclave_daemon::admin::operations::cluster::GetClusterStatus;
-use conclave_daemon::admin::operations::settings::{ListSettings, SettingLines};
+use conclave_daemon::admin::operations::settings::{ListSettings, SettingRows};
 use conclave_meta::{FEATURE_LEVEL_MIN, ServiceSettings};
 use conclave_node::membership::{raft_dir, too_old};
 
@@ -58,7 +58,7 @@ impl RunningNode {
 }
 
 fn settings_of_the_cluster(client: &mut AdminClient, status: Option<&ClusterStatus>) -> Option<ServiceSettings> {
-    let SettingLines { settings } = client.obtain(&ListSettings {}).ok()?;
+    let SettingRows { settings } = client.obtain(&ListSettings {}).ok()?;
     let mut settings: ServiceSettings = settings.into_iter().map(|line| (line.key, line.value)).collect();
     if let Some(status) = status {
         let shards = status.groups.iter().filter(|group| group.shard.is_some()).count();
