@@ -18,8 +18,7 @@ use conclave_accounts::features::conversations::ListRequest;
 use conclave_accounts::features::registration::Registration;
 use conclave_accounts::own;
 use conclave_muc::Service;
-use conclave_muc::discovery::commands::{self, CommandCaller, CommandPlan};
-use conclave_muc::discovery::{self, ServiceReply};
+use conclave_muc::discovery::{CommandCaller, CommandPlan, self, ServiceReply};
 use conclave_muc::listing::{HiddenRooms, RoomQuery};
 use conclave_xmpp::{
     BareJid, Condition, Element, Encoded, FullJid, Iq, Jid, Presence, PresenceKind, Stanza, StanzaError, Timestamp,
@@ -185,7 +184,7 @@ fn to_service(sender: &FullJid, stanza: Stanza, context: &RoutingContext) -> Des
     // A name for a new room. It has 128 random bits, so no room has had it before.
     let unused_name = hex::encode(&(context.random)()[..16]);
     let caller = CommandCaller { account: &account, service: &service, domain: context.service_domain };
-    match commands::plan(&stanza, &caller, &unused_name) {
+    match discovery::plan_command(&stanza, &caller, &unused_name) {
         Some(Ok(plan)) => Destination::Command(account, plan, stanza),
         Some(Err(error)) => Destination::Reply(stanza.error_reply(&error)),
         None => match discovery::reply(&stanza, &service.contacts, &unused_name) {

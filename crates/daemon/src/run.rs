@@ -247,7 +247,7 @@ impl Running {
         }
         vital::spawn("the account deletion watcher", clients::end_deleted(running.node.clone()));
         vital::spawn("the drain watcher", drain::follow(running.node.clone()));
-        tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::backup::alarm::follow(running.node.clone())));
+        tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::backup::follow_alarm(running.node.clone())));
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::disk_pressure::relieve(running.node.clone())));
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::archive_limit::watch(running.node.clone())));
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::trash_expiry::follow(running.node.clone())));

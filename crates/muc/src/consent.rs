@@ -1,17 +1,26 @@
 //! What a guarded room asks the backend, and what the backend may answer. The rules are in `features::guard`.
 
-mod display_name;
-
 use conclave_xmpp::parser::is_char;
-use conclave_xmpp::{BareJid, Nick, Timestamp};
+use conclave_xmpp::{BareJid, Nick, Timestamp, keyed_hash};
+use unicode_normalization::UnicodeNormalization;
 
 use crate::affiliation::Affiliation;
 use crate::message_view::MessageView;
 use crate::role::Role;
 use crate::room::Outcome;
+use crate::features::nickname;
 
 /// The length at which the reason of a denial is cut, in characters. A client shows it as one error.
 const REASON_CHARS_MAX: usize = 1000;
+
+/// How many characters of an invalid name stay. The suffix must also fit into a nick.
+const KEPT_CHARS_MAX: usize = 100;
+
+/// Stands for all left-to-right letters.
+const LATIN: char = 'a';
+
+/// A right-to-left letter that looks like an underscore. Right-to-left text must begin and end with such a letter (RFC 3454 §6).
+const TATWEEL: char = '\u{640}';
 
 /// What the room of a request guards, and what the backend has said. The default guards nothing.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -153,7 +162,7 @@ impl Outcome {
 impl Verdict {
     /// A yes, with the fields `nick` and `role` of the answer. An invalid nick becomes a usable one; an invalid role is an error.
     pub fn allow(nick: Option<&str>, role: Option<&str>) -> Result<Verdict, String> {
-        let nick = nick.map(display_name::to_nick);
+        let nick = nick.map(to_nick);
         let role = role.map(assignable_role).transpose()?;
         Ok(Verdict::Allow(Assignment { nick, role, covers_creation: false }))
     }
@@ -178,4 +187,39 @@ impl Verdict {
 fn assignable_role(name: &str) -> Result<Role, String> {
     let role = [Role::Visitor, Role::Participant, Role::Moderator].into_iter().find(|role| role.as_str() == name);
     role.ok_or_else(|| "`role` must be visitor, participant or moderator".to_owned())
+}
+
+/// `name` if that is a valid nick. Otherwise its valid characters and a suffix.
+///
+/// Backends assign their users' display names, and resourceprep (RFC 6122) refuses many of those.
+fn to_nick(name: &str) -> Nick {
+    if let Some(nick) = nickname::assignable(name) {
+        return nick;
+    }
+
+    let suffix = suffix(name);
+    let text = format!("{} {suffix}", valid_characters(name).trim());
+
+    nickname::assignable(&text)
+        .or_else(|| nickname::assignable(&format!("{text}{TATWEEL}")))
+        .or_else(|| nickname::assignable(&format!("{TATWEEL}{text}{TATWEEL}")))
+        .unwrap_or_else(|| Nick::from_stored(&suffix))
+}
+
+/// Keeps different names apart. Without it, a user could take another's nick by adding an emoji to that name.
+fn suffix(name: &str) -> String {
+    let [a, b, c, d, ..] = keyed_hash(&[0; 32], name);
+    format!("#{:06}", u32::from_be_bytes([a, b, c, d]) % 1_000_000)
+}
+
+/// A nick cannot mix directions, so its first letter decides which letters stay.
+fn valid_characters(name: &str) -> String {
+    let characters = || name.nfkc().map(|c| if c.is_whitespace() { ' ' } else { c });
+    let first_letter = characters().find(|c| fits_between(LATIN, *c) != fits_between(TATWEEL, *c)).unwrap_or(LATIN);
+
+    characters().filter(|c| fits_between(first_letter, *c)).take(KEPT_CHARS_MAX).collect()
+}
+
+fn fits_between(letter: char, c: char) -> bool {
+    Nick::parse(&format!("{letter}{c}{letter}")).is_ok()
 }

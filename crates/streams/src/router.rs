@@ -6,8 +6,7 @@ use conclave_accounts::RemoteStanza;
 use conclave_accounts::features::push::PushId;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::routing::{self, Destination, ExcludedPushService, RemoteDestination, RoutingContext};
-use conclave_muc::discovery;
-use conclave_muc::discovery::commands::{self, CommandPlan};
+use conclave_muc::discovery::{self, CommandPlan};
 use conclave_node::locks::Locked;
 use conclave_node::seed;
 use conclave_node::edge::hub::{HomeDecision, Hub};
@@ -130,7 +129,7 @@ fn in_context<T>(requests: &Requests, has_account_features: bool, route: impl Fn
 async fn run_command(hub: &Arc<Hub>, admin: &BareJid, plan: CommandPlan) -> Result<Encoded, StanzaError> {
     for (done, (room, request)) in plan.requests.iter().enumerate() {
         let answer = ask_as(hub, admin, hub.shard_of(room), RequestKind::Room(room.clone(), request.stanza(room).into())).await;
-        commands::check_answer(room, &answer.unwrap_or_default(), done)?;
+        discovery::check_command_answer(room, &answer.unwrap_or_default(), done)?;
     }
     Ok(plan.result)
 }

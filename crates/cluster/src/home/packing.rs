@@ -4,7 +4,7 @@ use super::{Home, HomeOutput};
 use crate::shard::Shard;
 use crate::shard::entry::ShardChange;
 use crate::shard::packing::BATCH_RECORDS;
-use crate::unsaved::size::RECORD_BYTES;
+use crate::unsaved::RECORD_BYTES;
 
 /// The least time between two batches of a shard. It leaves time for talk, and for followers that are slower than the home.
 const PAUSE_MS: u64 = 1000;

@@ -1,13 +1,15 @@
 //! The newest frames of a shard. Every replica keeps them for edges that have missed some, and for sessions that resume.
-
-mod receivers;
+//!
+//! The ring is indexed by the receivers of each frame. Thousands of sessions resume at once, and none of them should read the
+//! frames of the others.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use conclave_xmpp::{Jid, Session};
+use conclave_muc::{Audience, Effect, SeatChange, Seated};
 
-use crate::delivery::frame::Frame;
+use crate::delivery::frame::{Frame, Direct, Routed};
 use crate::planted::{self, Bug};
 
 /// The maximum number of frames with which an edge catches up. At 200 messages a second, that covers about 80 seconds.
@@ -77,7 +79,7 @@ impl Ring {
     /// Adds the next frame. `sessions` is the number of sessions that use the shard.
     pub fn push(&mut self, frame: Arc<Frame>, sessions: usize) {
         let (index, weight, sessions) = (frame.index.unwrap_or(self.floor), frame.weight(), sessions.min(SESSIONS_MAX));
-        receivers::each(&frame, |receiver| {
+        each_receiver(&frame, |receiver| {
             let indexes = self.by_receiver.entry(receiver.clone()).or_default();
             indexes.extend((indexes.back() != Some(&index)).then_some(index));
         });
@@ -160,8 +162,8 @@ impl Ring {
     /// cannot resume from before its join; without the frame nobody can.
     fn compact_next(&mut self) {
         let kept = &mut self.frames[self.compacted];
-        if let Some(newcomer) = receivers::newcomer(&kept.frame) {
-            receivers::leave_out(Arc::make_mut(&mut kept.frame), &newcomer);
+        if let Some(newcomer) = newcomer_of(&kept.frame) {
+            leave_out(Arc::make_mut(&mut kept.frame), &newcomer);
             let weight = kept.frame.weight();
             self.weight = self.weight + weight - kept.weight;
             (kept.weight, kept.lacks, self.whole_after) = (weight, Some(newcomer.id), kept.index);
@@ -172,7 +174,7 @@ impl Ring {
 
     fn drop_first(&mut self) {
         let Some(Kept { index, frame, weight, .. }) = self.frames.pop_front() else { return };
-        receivers::each(&frame, |receiver| {
+        each_receiver(&frame, |receiver| {
             let Some(indexes) = self.by_receiver.get_mut(receiver) else { return };
             if indexes.front() == Some(&index) {
                 indexes.pop_front();
@@ -188,6 +190,63 @@ impl Ring {
             self.compacted_weight -= weight;
         }
     }
+}
+
+/// Calls `note` with the full JID of each session that `frame` names, and with each room in which it may concern others too.
+fn each_receiver<'a>(frame: &'a Frame, mut note: impl FnMut(&Jid)) {
+    let mut last = None;
+    let mut note = |receiver: &'a Jid| {
+        if last.replace(receiver) != Some(receiver) {
+            note(receiver);
+        }
+    };
+    for section in &frame.sections {
+        let were_jids_shown = section.before.as_ref().map(Seated::real_jids_for_all);
+        for routed in &section.effects {
+            match &routed.effect {
+                Effect::Send { to: Audience::Session(session), .. }
+                | Effect::List { to: session, .. }
+                | Effect::Seat(SeatChange::Taken { session, .. }) => note(&session.jid),
+                Effect::Seat(SeatChange::Left(jid)) => note(jid),
+                // A session of that occupant had its seat before, or takes it in this frame.
+                Effect::Send { to: Audience::Occupant(nick), .. } if section.before.is_some() => {
+                    section.before.iter().flat_map(|before| before.jids_of(nick)).for_each(|jid| note(jid));
+                }
+                // Each join and each resumption repeats this for the session's edge.
+                Effect::Seat(SeatChange::RealJidsForAll(shown)) if were_jids_shown == Some(*shown) => {}
+                _ => note(&section.room),
+            }
+        }
+    }
+    for direct in &frame.direct {
+        match direct {
+            Direct::Stanza { session, .. } => note(&session.jid),
+            Direct::Spliced(spliced) => spliced.to.iter().for_each(|(session, _)| note(&session.jid)),
+            Direct::Profile(..) | Direct::Replaced(_) | Direct::Ended(_) | Direct::HoldsPending(_) | Direct::Moved { .. } => {}
+        }
+    }
+}
+
+/// The session that takes a seat in `frame`, if it gets stanzas of its own.
+fn newcomer_of(frame: &Frame) -> Option<Session> {
+    let effects = &frame.sections.first()?.effects;
+    let session = effects.iter().find_map(|routed| match &routed.effect {
+        Effect::Seat(SeatChange::Taken { session, .. }) => Some(session),
+        _ => None,
+    })?;
+    effects.iter().any(|routed| is_only_for(routed, session)).then(|| session.clone())
+}
+
+/// Removes the stanzas that only `newcomer` gets. Its seat stays, so [`each_receiver`] finds the same receivers as before.
+fn leave_out(frame: &mut Frame, newcomer: &Session) {
+    for section in &mut frame.sections {
+        section.effects.retain(|routed| !is_only_for(routed, newcomer));
+        section.effects.shrink_to_fit();
+    }
+}
+
+fn is_only_for(routed: &Routed, session: &Session) -> bool {
+    matches!(&routed.effect, Effect::Send { to: Audience::Session(to), .. } | Effect::List { to, .. } if to == session)
 }
 
 #[cfg(test)]

@@ -3,11 +3,14 @@
 //! They follow `backup_follows`, in the format of `proto/backup.proto`, so the client can detect truncation. If the
 //! client counts the backup as made, it sends [`KEPT`], and the node records the time in meta. Otherwise it closes its side. If
 //! the uploaded files did not fit, the node then says so in one line of text.
+//!
+//! A file keeps the alarm `backup_incomplete` over a restart. The cluster's next backup ends it, at whichever node.
 
-pub(crate) mod alarm;
-
-use std::io::{self, Write};
+use std::io::{self, Write, ErrorKind};
 use std::time::Duration;
+use std::fs;
+use std::path::PathBuf;
+use std::sync::Arc;
 
 use conclave_meta::{MetaRequest, UnixSeconds};
 use conclave_node::Node;
@@ -22,6 +25,8 @@ use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tracing::{info, warn};
+use conclave_node::membership::raft_dir;
+use conclave_node::telemetry::alarms::Alarm;
 
 use super::listener::{read_line, say};
 use super::{Accepted, AdminError, SocketRequest, changes};
@@ -110,7 +115,7 @@ pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node, uploads
         Ok(Collected { time, shortage }) => {
             let is_kept = timeout(SILENCE_MAX, read_line(&mut stream)).await?? == Some(KEPT.into());
             if is_kept || shortage.is_some() {
-                alarm::record(node, time, shortage.as_deref());
+                record_alarm(node, time, shortage.as_deref());
             }
             if is_kept {
                 note(node, time).await;
@@ -160,6 +165,44 @@ impl Write for Parts {
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }
+}
+
+/// The file has the backup's time in seconds since 1970, a space, and the alarm's text.
+fn alarm_path(node: &Node) -> PathBuf {
+    raft_dir(&node.settings.dir).join("backup-incomplete")
+}
+
+/// Records a backup that this node has made. `shortage` says why it lacks the files.
+fn record_alarm(node: &Node, time: u64, shortage: Option<&str>) {
+    let text = shortage.map(|shortage| format!("the last backup is incomplete, because {shortage}"));
+    let stored = match &text {
+        Some(text) => fs::write(alarm_path(node), format!("{time} {text}")),
+        None => fs::remove_file(alarm_path(node)),
+    };
+    if let Some(cause) = stored.err().filter(|cause| cause.kind() != ErrorKind::NotFound) {
+        warn!("cannot update {}: {cause}; the alarm `backup_incomplete` may be wrong after a restart", alarm_path(node).display());
+    }
+
+    node.metrics.alarms.set(Alarm::BackupIncomplete, text);
+}
+
+/// Keeps the recorded alarm raised until meta knows of a later backup.
+pub(crate) async fn follow_alarm(node: Arc<Node>) {
+    let mut meta = node.cluster.meta();
+    loop {
+        let last_backup = meta.borrow_and_update().topology().last_backup();
+        node.metrics.alarms.set(Alarm::BackupIncomplete, recorded_since(&node, last_backup.unwrap_or_default().0));
+
+        if meta.wait_for(|meta| meta.topology().last_backup() != last_backup).await.is_err() {
+            return;
+        }
+    }
+}
+
+fn recorded_since(node: &Node, time_min: u64) -> Option<String> {
+    let recorded = fs::read_to_string(alarm_path(node)).ok()?;
+    let (time, text) = recorded.split_once(' ')?;
+    (time.parse::<u64>().ok()? >= time_min).then(|| text.to_owned())
 }
 
 #[cfg(test)]

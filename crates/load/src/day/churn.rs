@@ -1,8 +1,6 @@
 //! Whether a cluster stays level while sessions and rooms come and go. What is online at once does not grow, so a node that grows
 //! keeps something that has ended.
 
-mod samples;
-
 use std::cell::Cell;
 use std::time::Duration;
 
@@ -11,17 +9,18 @@ use conclave_xmpp::archive::SEARCH_FIELDS;
 use conclave_xmpp::ns;
 use futures_util::future::try_join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, interval};
 
 use super::schedule::{DevicePlan, Schedule};
 use super::server::{Candidate, Server, SetUp};
 use super::visitor::Visitor;
 use super::{Day, stanzas};
 use crate::accounts::CLIENTS_AT_ONCE;
-use crate::cluster::Clusters;
+use crate::cluster::{Clusters, MeasuredCluster};
 use crate::slot::Slot;
-use crate::web::client::{Port, RECORD_BYTES};
+use crate::web::{Port, RECORD_BYTES};
 use crate::{Result, room, search};
+use crate::figures::Distribution;
 
 const SETTINGS: [(&str, &str); 1] = [("CONCLAVE_GUESTS", "true")];
 
@@ -32,6 +31,13 @@ const VISITS_PER_UPLOAD: usize = 5;
 
 /// Enough that the rooms' histories are full within the first hour.
 const MESSAGES_PER_ROOM_AND_VISIT: usize = 2;
+
+/// The table has at most this many rows after the first.
+const ROWS: usize = 24;
+
+/// Growth compares the medians of two windows, because memory also rises and falls with each checkpoint. A window is the run's
+/// length divided by this.
+const WINDOWS: usize = 12;
 
 #[derive(Args)]
 pub struct Churn {
@@ -82,7 +88,7 @@ impl Churn {
         tokio::select! {
             ended = try_join_all(residents.iter_mut().map(Visitor::listen)) => ended.map(drop),
             ended = visits => ended,
-            watched = samples::watch(server.cluster()?, self.minutes, &finished) => watched,
+            watched = watch_samples(server.cluster()?, self.minutes, &finished) => watched,
         }
     }
 }
@@ -151,4 +157,60 @@ async fn create_room(owner: &mut Visitor<'_>, room: &str, options: &[(&str, &str
     owner.join(room).await?;
     let query = format!("<query xmlns='{}'>{}</query>", ns::MUC_OWNER, stanzas::configuration(options));
     owner.request("set", room, &query).await.map(drop)
+}
+
+/// The means over the nodes.
+struct Sample {
+    anonymous_megabytes: f64,
+    state_megabytes: f64,
+    open_files: f64,
+    threads: f64,
+}
+
+impl Sample {
+    fn take(cluster: &MeasuredCluster) -> Result<Sample> {
+        let processes = cluster.processes();
+        let nodes = cluster.nodes.len() as f64;
+        Ok(Sample {
+            anonymous_megabytes: processes.anonymous_megabytes()? / nodes,
+            state_megabytes: cluster.state_bytes()? as f64 / 1e6 / nodes,
+            open_files: processes.open_files()? as f64 / nodes,
+            threads: processes.threads()? as f64 / nodes,
+        })
+    }
+}
+
+/// Prints the samples as they come, and then the growth in the second half. A cluster that falls behind finishes fewer `visits`.
+async fn watch_samples(cluster: &MeasuredCluster, minutes: u16, visits: &Cell<usize>) -> Result<()> {
+    let minutes = usize::from(minutes);
+    println!("The mean of the nodes, pids {}:", cluster.processes());
+    println!("  minute    visits  anonymous MB    state MB  open files     threads");
+
+    let mut ticks = interval(Duration::from_secs(60));
+    let mut samples = Vec::new();
+    for minute in 0..=minutes {
+        ticks.tick().await;
+        let sample = Sample::take(cluster)?;
+        if minute.is_multiple_of(minutes.div_ceil(ROWS)) {
+            let Sample { anonymous_megabytes, state_megabytes, open_files, threads } = sample;
+            let visits = visits.get();
+            println!("{minute:8}{visits:10}{anonymous_megabytes:14.1}{state_megabytes:12.1}{open_files:12.0}{threads:12.0}");
+        }
+        samples.push(sample);
+    }
+
+    print_growth("anonymous memory", &samples, |sample| sample.anonymous_megabytes);
+    print_growth("state on disk", &samples, |sample| sample.state_megabytes);
+    Ok(())
+}
+
+fn print_growth(what: &str, samples: &[Sample], megabytes: fn(&Sample) -> f64) {
+    let last = samples.len() - 1;
+    let window = last.div_ceil(WINDOWS);
+    let [middle, end] = [last / 2, last].map(|end| {
+        let values = samples[end + 1 - window..=end].iter().map(megabytes);
+        Distribution::new(values, "").median()
+    });
+
+    println!("{what} in the second half: from {middle:.1} to {end:.1} MB, {:+.1}%", 100.0 * (end / middle - 1.0));
 }

@@ -9,7 +9,7 @@ use conclave_xmpp::content::retracted_id;
 use conclave_xmpp::{Condition, Element, Iq, IqKind, Jid, Message, MessageKind, Presence, PresenceKind, Session, Stanza, ns};
 
 use crate::affiliation::Affiliation;
-use crate::features::guard::stripping::bare_error;
+use crate::features::guard::bare_error;
 use crate::features::join;
 use crate::refusal::{By, Refusal};
 use crate::request::{RequestBody, RoomRequest, Service};

@@ -1,7 +1,6 @@
 //! The limits on the strings and lists that users send to rooms and to the service.
 
-use conclave_muc::discovery::commands::{CommandCaller, plan};
-use conclave_muc::discovery::{self, ServiceReply};
+use conclave_muc::discovery::{CommandCaller, plan_command, self, ServiceReply};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_muc::{Affiliation, Change, Room};
 use conclave_xmpp::{BareJid, Contacts, Nick, Stanza, ns};
@@ -324,5 +323,5 @@ fn destroy_rooms(session_id: &str, form: &str) -> String {
     let command = format!("command node='http://prosody.im/protocol/muc#destroy' sessionid='{session_id}'");
     let stanza = Stanza::from_text(iq("set", "c", &command, ns::COMMANDS, form).as_bytes()).unwrap();
     let caller = CommandCaller { account: &bare("admin@h"), service: &Stage::new().service, domain: &bare("c") };
-    plan(&stanza, &caller, "id").unwrap().err().map(|error| error.to_element().to_string()).unwrap_or_default()
+    plan_command(&stanza, &caller, "id").unwrap().err().map(|error| error.to_element().to_string()).unwrap_or_default()
 }

@@ -1,7 +1,7 @@
 //! The commands of the service (XEP-0050): requests that reach no room. `spec/xep-0050` plays those that do.
 
 use conclave_muc::Service;
-use conclave_muc::discovery::commands::{CommandCaller, check_answer, plan};
+use conclave_muc::discovery::{CommandCaller, check_command_answer, plan_command};
 use conclave_xmpp::{BareJid, Condition, Stanza};
 
 /// The number of rooms that an admin's command asks, or the most specific name of its error.
@@ -13,7 +13,7 @@ fn run(admins_own_rooms: bool, node: &str, action: &str, fields: &str) -> Result
          node='http://prosody.im/protocol/muc#{node}'><x xmlns='jabber:x:data' type='submit'>{fields}</x></command></iq>"
     );
     let caller = CommandCaller { account: &account, service: &service, domain: &domain };
-    match plan(&Stanza::from_text(iq.as_bytes()).unwrap(), &caller, "id").unwrap() {
+    match plan_command(&Stanza::from_text(iq.as_bytes()).unwrap(), &caller, "id").unwrap() {
         Ok(plan) => Ok(plan.requests.len()),
         Err(error) => Err(error.detail.as_ref().map_or(error.condition.as_str(), |detail| detail.name()).to_owned()),
     }
@@ -48,8 +48,8 @@ fn one_wrong_field_stops_the_whole_command() {
 fn an_error_names_the_room_and_what_was_done_before() {
     let room = BareJid::parse("b@c").unwrap();
     let gone = b"<iq type='error' id='1'><error type='cancel'><gone xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></iq>";
-    let error = check_answer(&room, gone, 1).unwrap_err();
+    let error = check_command_answer(&room, gone, 1).unwrap_err();
     assert_eq!(error.condition, Condition::ItemNotFound);
     assert_eq!(error.text.unwrap(), "b@c: gone; the command was carried out for the rooms before this one");
-    assert_eq!(check_answer(&room, b"", 0).unwrap_err().text.unwrap(), "b@c: the outcome is not known");
+    assert_eq!(check_command_answer(&room, b"", 0).unwrap_err().text.unwrap(), "b@c: the outcome is not known");
 }

@@ -3,22 +3,20 @@
 //! While there are readers, one task for each shard polls the shard's newest cursor. A reader asks for a page only if its own
 //! cursor is older, and readers with the same cursor share the page. So a waiting reader costs a home nothing.
 
-mod reads;
-
 use std::pin::pin;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
+use std::collections::VecDeque;
 
 use conclave_cluster::feed::{FeedQuery, FeedStart, PAGE_BYTES_MAX, ShardCursor, ShardPage};
 use futures_util::FutureExt;
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::{BoxFuture, join_all, Shared};
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::hub::Hub;
 use crate::locks::Locked;
 use crate::tasks;
-use reads::Reads;
 
 /// The time between two polls of a shard. It is most of the delay with which a waiting reader gets an event.
 pub const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -32,6 +30,15 @@ const ANSWER_MAX: Duration = Duration::from_secs(1);
 
 /// The maximum number of pages that this node reads from one home at a time. The home's threads also serve archive queries.
 const READS_AT_ONCE_MAX: usize = 2;
+
+/// The maximum number of reads that are kept, which bounds their memory. If all are open, the shard is unavailable to the next.
+const READS_MAX: usize = 64;
+
+/// How long a slow read waits for its reader to come back. A home answers within half of this, or not at all.
+const KEPT_MAX: Duration = Duration::from_secs(10);
+
+/// The number of confirmed cursors that are kept. Readers that have caught up have only a few different ones.
+const CONFIRMED_MAX: usize = 32;
 
 type AskHome = dyn Fn(u16, FeedQuery) -> BoxFuture<'static, Option<ShardPage>> + Send + Sync;
 
@@ -229,4 +236,85 @@ impl FeedReader {
 
 fn query(start: FeedStart, events_max: u32) -> FeedQuery {
     FeedQuery { start, events_max, bytes_max: PAGE_BYTES_MAX }
+}
+
+type PendingPage = BoxFuture<'static, Option<Arc<ShardPage>>>;
+
+/// The recent reads of one shard's feed.
+#[derive(Default)]
+struct Reads {
+    recent: Vec<Arc<Read>>,
+    confirmed: VecDeque<ShardCursor>,
+}
+
+struct Read {
+    start: FeedStart,
+    began: Instant,
+    page: Shared<PendingPage>,
+    /// When the first reader got the outcome.
+    delivered: OnceLock<Instant>,
+}
+
+impl Reads {
+    /// `arrived` is when the reader's call began.
+    pub fn join_or_begin(
+        &mut self,
+        start: FeedStart,
+        arrived: Instant,
+        begin: impl FnOnce() -> PendingPage,
+    ) -> Option<Arc<Read>> {
+        if let Some(read) = self.recent.iter().find(|read| read.start == start && read.serves(arrived)) {
+            return Some(read.clone());
+        }
+
+        if self.recent.len() >= READS_MAX {
+            self.expire();
+        }
+        if self.recent.len() >= READS_MAX {
+            return None;
+        }
+
+        let read = Arc::new(Read { start, began: Instant::now(), page: begin().shared(), delivered: OnceLock::new() });
+        self.recent.push(read.clone());
+        Some(read)
+    }
+
+    /// Returns whether reads remain.
+    pub fn expire(&mut self) -> bool {
+        self.recent.retain(|read| read.delivered.get().is_none() && read.began.elapsed() < KEPT_MAX);
+        !self.recent.is_empty()
+    }
+
+    pub fn confirm(&mut self, cursor: ShardCursor) {
+        if !self.is_confirmed(&cursor) {
+            self.confirmed.push_front(cursor);
+            self.confirmed.truncate(CONFIRMED_MAX);
+        }
+    }
+
+    pub fn is_confirmed(&self, cursor: &ShardCursor) -> bool {
+        self.confirmed.contains(cursor)
+    }
+
+    pub fn forget_confirmed(&mut self) {
+        self.confirmed.clear();
+    }
+}
+
+impl Read {
+    pub async fn page(&self) -> Option<Arc<ShardPage>> {
+        let page = timeout_at(self.began + ANSWER_MAX, self.page.clone()).await.ok()?;
+        self.delivered.get_or_init(Instant::now);
+        page
+    }
+
+    /// A later call reads again, because a message may have been retracted since. A failure holds until the next poll.
+    fn serves(&self, arrived: Instant) -> bool {
+        match self.page.peek() {
+            Some(None) => true,
+            // A reader repeats an empty read only after a poll has shown newer events.
+            Some(Some(page)) if page.items.is_empty() => false,
+            _ => self.delivered.get().is_none_or(|delivered| *delivered >= arrived),
+        }
+    }
 }

@@ -1,28 +1,33 @@
 //! Writes the large files of backups, exports and fetches. They must not stop the rooms of a node on the same disk (I38), and a
 //! command that fails or is interrupted must leave no part of them behind.
 
-mod leftovers;
-
-use std::collections::BTreeMap;
-use std::fs::File;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
 use std::io::{self, BufWriter, ErrorKind, Read, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use conclave_daemon::admin::call::CliError;
 use conclave_daemon::args::WhichNode;
 use conclave_node::locks::Locked;
 use conclave_node::storage::space::reserve_bytes_in;
-pub(super) use leftovers::Leftover;
 use rustix::fs::{fstatvfs, statvfs};
 use tempfile::NamedTempFile;
+use conclave_daemon::run::Signals;
+use rustix::process::Signal;
 
 /// A writer measures the free space after this many bytes. The smallest reserve is far larger.
 const MEASURE_BYTES: usize = 1024 * 1024;
 
 /// Output leaves a node this many times its reserve. Below that, the node refuses uploads.
 const RESERVES_LEFT: u64 = 2;
+
+/// A shell reports this plus the signal's number for a command that a signal has ended.
+const EXIT_BY_SIGNAL: i32 = 128;
+
+/// `None` until the handler is installed.
+static PATHS: Mutex<Option<BTreeSet<PathBuf>>> = Mutex::new(None);
 
 /// The disk of the node on this machine, if there is one.
 #[derive(Clone, Default)]
@@ -202,4 +207,55 @@ impl Write for PartFile {
 
 pub(super) fn folder_of(path: &Path) -> &Path {
     path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+/// While this exists, SIGINT or SIGTERM removes its path. A signal runs no destructor.
+pub(super) struct Leftover(PathBuf);
+
+impl Leftover {
+    /// No signal comes between `create` and the note of its path.
+    pub fn create<T>(create: impl FnOnce() -> io::Result<T>, path_of: impl FnOnce(&T) -> &Path) -> io::Result<(T, Leftover)> {
+        let mut paths = lock();
+        if paths.is_none() {
+            install_handler()?;
+        }
+        let paths = paths.get_or_insert_default();
+
+        let created = create()?;
+        let path = path_of(&created).to_owned();
+        paths.insert(path.clone());
+        Ok((created, Leftover(path)))
+    }
+}
+
+impl Drop for Leftover {
+    fn drop(&mut self) {
+        lock().get_or_insert_default().remove(&self.0);
+    }
+}
+
+fn lock() -> MutexGuard<'static, Option<BTreeSet<PathBuf>>> {
+    PATHS.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn install_handler() -> io::Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
+    let signals = {
+        let _context = runtime.enter();
+        Signals::new()?
+    };
+
+    std::thread::Builder::new().name("signals".to_owned()).spawn(move || end(runtime.block_on(signals.wait()))).map(drop)
+}
+
+fn end(signal: &str) {
+    // The lock stays held, so that no other thread begins a file.
+    let paths = lock();
+    for path in paths.iter().flatten() {
+        // The process ends either way, and `backup prune` removes the parts that stay.
+        let _ = fs::remove_file(path).or_else(|_| fs::remove_dir_all(path));
+    }
+
+    let signal = if signal == "SIGINT" { Signal::INT } else { Signal::TERM };
+    std::process::exit(EXIT_BY_SIGNAL + signal.as_raw());
 }

@@ -1,7 +1,5 @@
 //! A cluster for one drill or demo, on loopback and in a temporary directory. It shares nothing with a site on the same machine.
 
-mod shape;
-
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::Write;
@@ -18,13 +16,12 @@ use futures_util::future::join_all;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep, timeout_at};
+use toml::{Table, Value};
 
 use super::members::{self, NodeLayout};
-use super::node::{Launcher, Node};
-use super::{DevError, probe, setup};
+use super::node::{Launcher, Node, UNLIMITED};
+use super::{ADMIN, DevError, create_directory, probe, setup, write_file};
 use crate::args::DevArgs;
-
-pub(crate) use shape::Shape;
 
 /// The timeout for a new home, a drain or a recovery. Each takes seconds.
 const CHANGE_MAX: Duration = Duration::from_secs(60);
@@ -293,4 +290,52 @@ fn is_down(node: usize) -> DevError {
 
 fn failure(text: impl ToString) -> DevError {
     DevError::Throwaway(text.to_string())
+}
+
+/// The size, the addresses and the settings of a throwaway cluster.
+#[derive(Clone)]
+pub(crate) struct Shape {
+    pub nodes: u16,
+    pub domain: String,
+    pub service_domain: String,
+    /// The name and the password of each account.
+    pub accounts: Vec<(String, String)>,
+    /// See [`conclave_config::Behaviour::taken`].
+    pub behaviour: Table,
+}
+
+impl Shape {
+    fn write_settings(&self, place: &NodeLayout) -> Result<(), DevError> {
+        create_directory(&place.dir)?;
+        write_file(&place.settings(), &self.settings(place).to_string(), 0o600)
+    }
+
+    fn settings(&self, place: &NodeLayout) -> Table {
+        let mut settings = self.behaviour.clone();
+        let any_port = || Value::from(vec!["127.0.0.1:0"]);
+        let fixed = [
+            ("domain", self.domain.as_str().into()),
+            ("service_domain", self.service_domain.as_str().into()),
+            ("dir", place.dir.to_string_lossy().as_ref().into()),
+            ("c2s", any_port()),
+            ("http", any_port()),
+            ("plain_without_tls", "loopback".into()),
+        ];
+        settings.extend(fixed.map(|(key, value)| (key.to_owned(), value)));
+
+        // Scansion scripts expect this admin.
+        let admin = Value::from(format!("{ADMIN}@{}", self.domain));
+        if let Value::Array(admins) = settings.entry("admins").or_insert(Value::Array(Vec::new()))
+            && !admins.contains(&admin)
+        {
+            admins.push(admin);
+        }
+
+        if let Value::Table(limits) = settings.entry("limits").or_insert(Table::new().into()) {
+            for rate in UNLIMITED {
+                limits.entry(rate).or_insert(0.into());
+            }
+        }
+        settings
+    }
 }

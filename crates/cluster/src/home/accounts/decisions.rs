@@ -20,7 +20,7 @@ use crate::home::proposals::too_large;
 use crate::home::{ENTRY_BYTES_MAX, Notice};
 use crate::planted::{self, Bug};
 use crate::shard::entry::ShardChange;
-use crate::unsaved::size;
+use crate::unsaved::size_of_stanza;
 use crate::wire::account_steps;
 
 /// The home puts further work into a new entry when one has this many bytes. Even the longest stanza still fits beside them.
@@ -269,7 +269,7 @@ impl Accounts {
                     StanzaError::wait("the stanza was not delivered, and the original error was lost; send it again")
                 }
                 _ => {
-                    let bytes = size::of_stanza(stanza, &decision.steps);
+                    let bytes = size_of_stanza(stanza, &decision.steps);
                     match home.admit_write(asking, bytes, |home| self.log_decision(home, decision, Some(origin(asking)))) {
                         Ok(true) => return,
                         Ok(false) => too_large(),

@@ -10,7 +10,7 @@ use super::decisions::BATCH_BYTES;
 use crate::delivery::answer::HomeReply;
 use crate::home::answers::Asking;
 use crate::home::context::HomeContext;
-use crate::unsaved::size;
+use crate::unsaved::{RECORD_BYTES, size_of_steps};
 use crate::wire::account_steps;
 
 impl Accounts {
@@ -24,7 +24,7 @@ impl Accounts {
             return home.tell(asking, HomeReply::Declined);
         };
 
-        let bytes = groups.iter().map(Vec::as_slice).map(size::of_steps).sum();
+        let bytes = groups.iter().map(Vec::as_slice).map(size_of_steps).sum();
         let logged = home.admit_write(asking, bytes, |home| self.log_import(home, groups));
         home.tell(asking, if logged == Ok(true) { HomeReply::Done } else { HomeReply::Declined });
     }
@@ -33,7 +33,7 @@ impl Accounts {
     pub fn import_messages(&mut self, home: &mut HomeContext, request: &MessageImport, asking: Asking<'_>, context: &Context) {
         // Offline messages wait in the state store. Archived ones do not pass it.
         let unsaved_bytes: usize = match &request.batch {
-            MessageBatch::Offline(messages) => messages.iter().map(|moved| size::RECORD_BYTES + moved.stanza.rest.len()).sum(),
+            MessageBatch::Offline(messages) => messages.iter().map(|moved| RECORD_BYTES + moved.stanza.rest.len()).sum(),
             MessageBatch::None | MessageBatch::Archive { .. } | MessageBatch::Retractions(_) => 0,
         };
         let awaits_wipes = matches!(request.batch, MessageBatch::Retractions(_))

@@ -10,7 +10,7 @@ use super::queries::Query;
 use crate::delivery::answer::HomeReply;
 use crate::home::answers::{Asking, origin};
 use crate::home::context::HomeContext;
-use crate::unsaved::size::RECORD_BYTES;
+use crate::unsaved::RECORD_BYTES;
 
 impl Accounts {
     pub fn ask_account(&mut self, home: &mut HomeContext, request: &AccountIq, asking: Asking<'_>, context: &Context) {

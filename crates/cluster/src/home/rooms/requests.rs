@@ -26,7 +26,7 @@ use crate::home::lookups::Found;
 use crate::home::teams::AttachedTeams;
 use crate::room_quota::{Claim, RoomCount};
 use crate::shard::entry::ShardChange;
-use crate::unsaved::size;
+use crate::unsaved::size_of_outcome;
 use crate::wire::log;
 
 /// A stanza to a room, and what the home has found out for it.
@@ -159,7 +159,7 @@ impl Rooms {
 
         match budgets::reserve(home.shard, judged, &outcome, count.as_ref(), &asker, &context.service) {
             Ok(reserved) => {
-                let bytes = size::of_outcome(&outcome);
+                let bytes = size_of_outcome(&outcome);
                 let admitted = home.admit_write(asking, bytes, |home| {
                     accounts.post_links(home, &links).map(|()| self.carry_out(home, room, stanza, outcome, asking, context))
                 });

@@ -19,7 +19,7 @@ use crate::delivery::request::{Request, RequestKind};
 use crate::delivery::teams::Unfit;
 use crate::home::Parts;
 use crate::home::context::HomeContext;
-use crate::unsaved::size;
+use crate::unsaved::{size_of_items, size_of_steps};
 
 /// A batch ends after this many steps, and leaves the rest of the tick to talk. A group of 200 in one shard takes under 50 batches.
 const BATCH_STEPS: usize = 10_000;
@@ -207,7 +207,7 @@ impl Parts {
         if !update.changes(PAGE_ITEMS).all(|change| self.rooms.change_room(home, jid, None, change)) {
             update.changes(1).for_each(|change| _ = self.rooms.change_room(home, jid, None, change));
         }
-        home.count_bulk_write(size::of_items(&update.items));
+        home.count_bulk_write(size_of_items(&update.items));
         update
     }
 
@@ -220,7 +220,7 @@ impl Parts {
         let changed = decision.steps.iter().filter(|step| matches!(step, AccountStep::Data(..))).count();
         let steps = compared + changed * CHANGE_STEPS + decision.weight() / STEP_BYTES;
 
-        let bytes = size::of_steps(&decision.steps);
+        let bytes = size_of_steps(&decision.steps);
         if !self.accounts.log_decision(home, decision, None) {
             home.shared.refused.size += 1;
             return Page { steps, rest: Rest::Deferred };

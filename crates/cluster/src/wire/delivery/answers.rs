@@ -37,7 +37,7 @@ pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
         HomeReply::Exported(page) => Some(To::Exported(accounts::encode_export(page))),
         HomeReply::RemoteSessions(page) => Some(To::RemoteSessions(encode_remote(page))),
         HomeReply::Notified { count, .. } => Some(To::Notified(*count)),
-        HomeReply::Events(page) => Some(To::Events(events::pages::encode_page(page).into())),
+        HomeReply::Events(page) => Some(To::Events(events::encode_page(page).into())),
         HomeReply::BackendSettings(settings) => Some(To::BackendSettings(events::encode_settings(settings).into())),
         HomeReply::Trash(answer) => Some(To::Trash(trash::encode_answer(answer).into())),
         HomeReply::ImportProgress(progress) => Some(To::ImportProgress(message_imports::encode_progress(progress))),
@@ -109,7 +109,7 @@ pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
             decode_remote(page).map(Box::new).map_or(HomeReply::Unreadable, HomeReply::RemoteSessions)
         }
         Some(From::Notified(count)) => HomeReply::Notified { count, is_complete: answer.notified_all },
-        Some(From::Events(page)) => events::pages::decode_page(&page).map(Box::new).map_or(HomeReply::Unreadable, HomeReply::Events),
+        Some(From::Events(page)) => events::decode_page(&page).map(Box::new).map_or(HomeReply::Unreadable, HomeReply::Events),
         Some(From::BackendSettings(settings)) => {
             events::decode_settings(&settings).map(Box::new).map_or(HomeReply::Unreadable, HomeReply::BackendSettings)
         }

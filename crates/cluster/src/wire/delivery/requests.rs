@@ -60,7 +60,7 @@ pub(super) fn encode_request(request: &Request) -> proto::Request {
             To::Remote(remote.stanza.relayed_from(remote.from.as_str()).for_receiver(remote.to.as_str()).into())
         }
         RequestKind::RemoteSessions(after) => To::RemoteSessions(after.as_ref().map(ToString::to_string).unwrap_or_default()),
-        RequestKind::Events(query) => To::Events(events::pages::encode_query(query).into()),
+        RequestKind::Events(query) => To::Events(events::encode_query(query).into()),
         RequestKind::BackendSettings => To::BackendSettings(proto::Nothing {}),
         RequestKind::Unread(UnreadRequest { room, after, is_vouched_for }) => {
             To::Unread(proto::UnreadRequest { room: room.to_string(), after: after.clone(), is_vouched_for: *is_vouched_for })
@@ -177,7 +177,7 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
             RequestKind::Remote(Box::new(RemoteStanza::of(stanza(&text)?).ok_or_else(|| Undecodable::lacks("an address"))?))
         }
         From::RemoteSessions(after) => RequestKind::RemoteSessions(FullJid::from_stored(&after)),
-        From::Events(query) => RequestKind::Events(events::pages::decode_query(&query)?),
+        From::Events(query) => RequestKind::Events(events::decode_query(&query)?),
         From::BackendSettings(_) => RequestKind::BackendSettings,
         From::Unread(proto::UnreadRequest { room, after, is_vouched_for }) => {
             RequestKind::Unread(UnreadRequest { room: BareJid::from_stored(&room), after, is_vouched_for })

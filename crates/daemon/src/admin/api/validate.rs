@@ -10,7 +10,7 @@ use super::calls::{Call, CallPart};
 use super::percent::Texts;
 use super::problem::{Problem, Wrong};
 use super::schema::type_of;
-use crate::admin::message_json::payload::JSON_DEPTH_MAX;
+use crate::admin::message_json::JSON_DEPTH_MAX;
 
 /// The maximum number of validation errors that one response lists.
 const WRONG_MAX: usize = 10;

@@ -1,25 +1,27 @@
 //! Writes the batches of a link's sessions and has the remote confirm them, for as long as one stream lasts.
 
-mod confirming;
-
 use std::pin::pin;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+use std::sync::Arc;
 
 use bytes::BytesMut;
 use conclave_cluster::edge::{Bounce, Undelivered};
-use conclave_cluster::gateway::confirmations::{BreakCause, KnownLimit};
+use conclave_cluster::gateway::confirmations::{BreakCause, KnownLimit, Confirmed};
 use conclave_cluster::gateway::writing::{drop_senders, next_bytes, write_batch};
 use conclave_node::locks::Locked;
 use conclave_node::ticks;
 use conclave_xmpp::peer::End;
-use conclave_xmpp::{StreamCondition, StreamError};
+use conclave_xmpp::{StreamCondition, StreamError, management};
 use tokio::io::AsyncWriteExt;
 use tokio::time::{sleep_until, timeout};
+use conclave_xmpp::management::Miscount;
+use conclave_xmpp::stream::count_too_high;
 
 use super::task::{CHECK_EVERY, LinkTask};
-use crate::peers::{AckGuard, RemoteKind, RemoteStream, SETTLE_MAX};
-use confirming::ConfirmedBy;
+use crate::peers::{AckGuard, RemoteKind, RemoteStream, SETTLE_MAX, PeerAcks};
+use crate::connection::silence;
+use super::Outlet;
 
 /// The writer takes no batch while the socket has not taken this much.
 const BUFFER_BYTES: usize = 64 * 1024;
@@ -29,6 +31,12 @@ const IDLE_MS: u64 = 3_600_000;
 
 /// After a failed write, the reader gets this long to find the remote's stream error.
 const STREAM_ERROR_WAIT: Duration = Duration::from_millis(100);
+
+/// The time from a batch to its request, and so the talk that a crash repeats.
+const ASK_DELAY_MS: u64 = 50;
+
+/// Other servers limit our bytes, and a ping is much longer than an `<r/>`.
+const SERVER_PING_DELAY_MS: u64 = 1000;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum StreamEnd {
@@ -276,6 +284,107 @@ impl Writer<'_> {
 
         if self.confirmed_by == ConfirmedBy::Writes {
             self.confirm_all();
+        }
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ConfirmedBy {
+    /// XEP-0198.
+    Acks,
+    Pings,
+    /// Some components answer no IQ. Until one has answered a ping, a write confirms.
+    Writes,
+}
+
+impl ConfirmedBy {
+    pub fn of(task: &LinkTask, stream: &RemoteStream) -> ConfirmedBy {
+        match task.link.kind {
+            RemoteKind::Component => ConfirmedBy::Writes,
+            RemoteKind::Server if stream.acks.is_some() && !task.has_miscounted => ConfirmedBy::Acks,
+            RemoteKind::Server | RemoteKind::Host => ConfirmedBy::Pings,
+        }
+    }
+
+    pub fn delay_ms(self, kind: RemoteKind) -> u64 {
+        if self == ConfirmedBy::Pings && kind == RemoteKind::Server { SERVER_PING_DELAY_MS } else { ASK_DELAY_MS }
+    }
+}
+
+impl Writer<'_> {
+    fn ask_at(&self) -> Option<u64> {
+        self.task.confirmations.ask_at().filter(|_| self.confirmed_by != ConfirmedBy::Writes)
+    }
+
+    fn ask(&mut self) {
+        let number = self.task.confirmations.ask(ticks::now());
+        if self.confirmed_by == ConfirmedBy::Acks {
+            return self.append(management::REQUEST);
+        }
+
+        let link = &self.task.link;
+        let ping = silence::ping(&link.route.local, &format!("{}{number}", link.ping_prefix));
+        self.append(&ping.for_receiver(link.route.remote.as_str()));
+    }
+
+    /// A server sends no stanzas on our stream, but Prosody probes a quiet one with an `<r/>`.
+    fn answer_requests(&mut self) {
+        let requests = self.peer_acks().requests;
+        if requests > self.requests_answered {
+            self.requests_answered = requests;
+            // The answer does not keep the stream from being idle.
+            self.buffer.extend_from_slice(management::acknowledgement(0).to_string().as_bytes());
+            self.is_flushed = false;
+        }
+    }
+
+    /// Fails if the remote has sent a wrong count.
+    fn take_confirmations(&mut self) -> Result<(), StreamError> {
+        if self.confirmed_by == ConfirmedBy::Acks {
+            return self.take_count();
+        }
+
+        let answers = std::mem::take(&mut self.task.link.state.locked().answers);
+        for number in answers {
+            if self.task.confirmations.is_out_of_turn(number) {
+                self.task.link.state.locked().answered_elsewhere_at = Some(ticks::now());
+            }
+            self.confirmed_by = ConfirmedBy::Pings;
+
+            let confirmed = self.task.confirmations.answered(number);
+            self.release(confirmed);
+        }
+        Ok(())
+    }
+
+    fn confirm_all(&mut self) {
+        let number = self.task.confirmations.ask(ticks::now());
+        let confirmed = self.task.confirmations.answered(number);
+        self.release(confirmed);
+    }
+
+    fn take_count(&mut self) -> Result<(), StreamError> {
+        let handled = self.peer_acks().handled;
+        let confirmed = self.task.confirmations.acknowledged(handled).map_err(|miscount| match miscount {
+            Miscount::High(sent) => count_too_high(handled, sent),
+            Miscount::Low => StreamError::new(StreamCondition::UndefinedCondition)
+                .text(format!("you acknowledged {handled} stanzas, which is fewer than before")),
+        })?;
+
+        self.release(confirmed);
+        Ok(())
+    }
+
+    fn peer_acks(&self) -> PeerAcks {
+        self.stream.acks.as_ref().map(|acks| *acks.borrow()).unwrap_or_default()
+    }
+
+    fn release(&mut self, confirmed: Vec<Confirmed<Arc<Outlet>>>) {
+        for Confirmed { session: outlet, count } in confirmed {
+            self.task.waits_since = None;
+            // This fails if the session has ended, or has begun to write the batch again.
+            let _ = outlet.handle.outbound().with(|backlog| backlog.acknowledge(count as u32));
+            outlet.handle.touch();
         }
     }
 }

@@ -6,7 +6,7 @@ use conclave_accounts::Source;
 use conclave_config::ErrorList;
 use conclave_meta::{Team, TeamEdit};
 use conclave_node::Node;
-use conclave_node::node::directory_rounds::groups::{Difference, try_filter};
+use conclave_node::node::directory_rounds::{Difference, try_filter};
 use conclave_xmpp::{BareJid, Feature};
 
 use super::change::local_meta;
