@@ -1,13 +1,14 @@
 //! The data directory. Its identity file names the node and counts the node's starts. Its lock excludes other processes.
 
 use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{FlockOperation, flock};
 
+use crate::directory::{self, DEFAULT_MODE, Durability, replace_file};
 use crate::open_error::advice;
-use crate::{NodeId, OpenError, directory, formats};
+use crate::{NodeId, OpenError, formats};
 
 /// The name of the file that says which node owns the directory.
 const IDENTITY: &str = "identity";
@@ -191,12 +192,8 @@ fn read(dir: &Path, accept_loss: &str) -> Result<Option<Record>, OpenError> {
 
 /// Replaces the identity file atomically.
 fn write(dir: &Path, record: &Record) -> Result<(), OpenError> {
-    let temporary = dir.join("identity.new");
-    let mut file = File::create(&temporary).map_err(OpenError::io("create", &temporary))?;
-    file.write_all(render(record).as_bytes()).map_err(OpenError::io("write", &temporary))?;
-    file.sync_all().map_err(OpenError::io("sync", &temporary))?;
-    fs::rename(&temporary, dir.join(IDENTITY)).map_err(OpenError::io("rename", &temporary))?;
-    File::open(dir).and_then(|dir| dir.sync_all()).map_err(OpenError::io("sync", dir))
+    let file = dir.join(IDENTITY);
+    replace_file(&file, render(record).as_bytes(), DEFAULT_MODE, Durability::Synced).map_err(OpenError::io("write", &file))
 }
 
 #[cfg(test)]
