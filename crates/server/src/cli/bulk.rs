@@ -12,6 +12,7 @@ use conclave_daemon::admin::call::CliError;
 use conclave_daemon::args::WhichNode;
 use conclave_node::locks::Locked;
 use conclave_node::storage::space::reserve_bytes_in;
+use conclave_raft::directory::sync_parent;
 use rustix::fs::{fstatvfs, statvfs};
 use tempfile::NamedTempFile;
 use conclave_daemon::run::Signals;
@@ -185,7 +186,7 @@ impl PartFile {
     pub fn keep(mut self, path: &Path) -> io::Result<()> {
         self.sync()?;
         self.keep_unsynced(path)?;
-        File::open(folder_of(path))?.sync_all()
+        sync_parent(path)
     }
 
     /// Renames the file to `path`. The caller must sync the file system before it reports a success.
