@@ -27,13 +27,18 @@ impl<T> StartGate<T> {
 impl<T> StartGate<Weak<T>> {
     /// Also fails after the part was dropped.
     pub fn upgrade(&self) -> Result<Arc<T>, Status> {
-        self.get()?.upgrade().ok_or_else(starting)
+        self.get()?.upgrade().ok_or_else(shutting_down)
     }
 }
 
 /// The reply to a call that the node cannot answer yet.
 pub(crate) fn starting() -> Status {
     Status::unavailable("the node is starting")
+}
+
+/// The reply to a call whose part has been dropped.
+pub(crate) fn shutting_down() -> Status {
+    Status::unavailable("the node is shutting down")
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Answers the gRPC calls of other nodes, see `proto/peers.proto`.
 
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, Weak};
 
 use conclave_meta::{Incarnation, MetaRequest, wire as codec};
 use conclave_raft::{Caller, GroupId};
@@ -8,6 +8,7 @@ use tonic::{Request, Response, Status};
 
 use super::decisions::{Outcome, decide};
 use super::{Inner, number_of};
+use crate::start_gate::StartGate;
 
 #[allow(missing_docs, clippy::all)]
 pub(super) mod wire {
@@ -22,17 +23,16 @@ pub(super) use wire::meta_server::MetaServer;
 
 /// The gRPC service for meta. It answers `unavailable` until `open` is called.
 #[derive(Clone, Default)]
-pub(super) struct Service(Arc<OnceLock<Weak<Inner>>>);
+pub(super) struct Service(Arc<StartGate<Weak<Inner>>>);
 
 impl Service {
     /// Makes the service start answering gRPC calls, using the node state `inner`.
     pub fn open(&self, inner: &Arc<Inner>) {
-        // Cannot fail: this is the only call of `set`, and it runs once.
-        let _ = self.0.set(Arc::downgrade(inner));
+        self.0.open(Arc::downgrade(inner));
     }
 
     fn inner(&self) -> Result<Arc<Inner>, Status> {
-        self.0.get().and_then(Weak::upgrade).ok_or_else(|| Status::unavailable("the node is starting or shutting down"))
+        self.0.upgrade()
     }
 }
 

@@ -9,7 +9,7 @@ mod time_repair;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use conclave_cluster::copy_pace::COMMIT_SLOW;
@@ -26,6 +26,7 @@ use crate::locks::Locked;
 use crate::membership::{Cluster, WeakCluster, number_of, raft_id};
 use crate::peer_calls::call;
 use crate::shards::shard_task::Replicas;
+use crate::start_gate::{StartGate, shutting_down};
 use crate::storage::archives::Archives;
 use crate::telemetry::alarms::{Alarm, Alarms};
 use crate::telemetry::metrics::{Histogram, Totals};
@@ -66,7 +67,7 @@ pub struct Probes(Arc<Probing>);
 
 struct Probing {
     /// Set once the node has registered.
-    cluster: OnceLock<WeakCluster>,
+    cluster: StartGate<WeakCluster>,
     alarms: Alarms,
     replicas: Arc<Replicas>,
     time: Time,
@@ -118,7 +119,7 @@ impl Probes {
     pub fn new(dir: &Path, alarms: Alarms, replicas: Arc<Replicas>) -> Probes {
         let (full, compared) = (watch::Sender::default(), watch::Sender::default());
         Probes(Arc::new(Probing {
-            cluster: OnceLock::new(),
+            cluster: StartGate::default(),
             alarms,
             replicas,
             time: Time::start(dir),
@@ -157,7 +158,7 @@ impl Probes {
     /// Probes the other nodes for as long as the process runs. Slows the refill of `archives` down while the `commits` here, or
     /// those of a peer, take long.
     pub async fn run(self, cluster: Cluster, commits: Histogram, archives: Archives) {
-        self.0.cluster.get_or_init(|| WeakCluster::of(&cluster));
+        self.0.cluster.open(WeakCluster::of(&cluster));
         tokio::join!(biased; self.save_time(&cluster), self.probe_peers(&cluster, commits, &archives));
     }
 
@@ -216,7 +217,7 @@ impl Probes {
     }
 
     fn cluster(&self) -> Option<Cluster> {
-        self.0.cluster.get()?.upgrade()
+        self.0.cluster.get().ok()?.upgrade()
     }
 
     fn judge(&self, reports: &BTreeMap<u32, Report>, members: usize) {
@@ -321,7 +322,7 @@ impl wire::probe_server::Probe for Probes {
     }
 
     async fn try_disk(&self, _: Request<wire::TryDiskRequest>) -> Result<Response<wire::TryDiskReply>, Status> {
-        let cluster = self.cluster().ok_or_else(|| Status::unavailable("the node is starting or shutting down"))?;
+        let cluster = self.0.cluster.get()?.upgrade().ok_or_else(shutting_down)?;
         cluster.raft().trial_sync().await;
         Ok(Response::new(wire::TryDiskReply {}))
     }

@@ -25,6 +25,7 @@ use crate::locks::Locked;
 use crate::sessions::bounce;
 use crate::edge::hub::Hub;
 use crate::shards::delivery::caller;
+use crate::start_gate::StartGate;
 use crate::tasks;
 use crate::telemetry::alarms::{Alarm, Alarms};
 use crate::ticks;
@@ -44,7 +45,7 @@ pub struct Standby(Arc<StandbyState>);
 #[derive(Default)]
 struct StandbyState {
     /// Weak, because the hub owns this service.
-    hub: OnceLock<Weak<Hub>>,
+    hub: StartGate<Weak<Hub>>,
     target: OnceLock<mpsc::Sender<Migration>>,
     parking: OnceLock<Weak<Parking>>,
     journals: Mutex<Journals>,
@@ -64,8 +65,7 @@ impl Standby {
 
     /// Starts answering calls, and starts the task that raises an alarm while this node has no standby of its own.
     pub(crate) fn open(&self, hub: &Arc<Hub>) {
-        // `set` cannot fail, because `open` is called only once.
-        let _ = self.0.hub.set(Arc::downgrade(hub));
+        self.0.hub.open(Arc::downgrade(hub));
         tasks::spawn(watch_alarm(hub.journal.clone(), hub.metrics.alarms.clone()));
 
         let standby = self.clone();
@@ -214,7 +214,7 @@ impl Standby {
     }
 
     fn hub(&self) -> Result<Arc<Hub>, Status> {
-        self.0.hub.get().and_then(Weak::upgrade).ok_or_else(|| Status::unavailable("this node is not serving yet"))
+        self.0.hub.upgrade()
     }
 }
 
