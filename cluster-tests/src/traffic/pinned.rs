@@ -7,18 +7,18 @@ use conclave_cluster::shard::map::ShardMap;
 use conclave_xmpp::BareJid;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::{Duration, timeout, Instant, sleep};
+use tokio::time::{Duration, Instant, sleep, timeout};
 
 use super::cast::{ACCOUNTS, TrafficRoom, bare, room};
 use super::kind::TrafficKind;
 use super::recorder::Recorder;
-use crate::arena::doors::Doors;
-use crate::judge::{Phase, Act, ActResult, Event};
-use crate::judge::evidence::full;
-use crate::dice::Dice;
 use super::scripts::archive;
 use super::seat::{Seat, SeatState};
 use super::session::{Login, News, Session};
+use crate::arena::doors::Doors;
+use crate::dice::Dice;
+use crate::judge::evidence::full;
+use crate::judge::{Act, ActResult, Event, Phase};
 
 /// For how long a late client asks to be waited for.
 pub(crate) const ANNOUNCED: Duration = Duration::from_secs(30);

@@ -18,7 +18,7 @@ use conclave_accounts::features::conversations::ListRequest;
 use conclave_accounts::features::registration::Registration;
 use conclave_accounts::own;
 use conclave_muc::Service;
-use conclave_muc::discovery::{CommandCaller, CommandPlan, self, ServiceReply};
+use conclave_muc::discovery::{self, CommandCaller, CommandPlan, ServiceReply};
 use conclave_muc::listing::{HiddenRooms, RoomQuery};
 use conclave_xmpp::{
     BareJid, Condition, Element, Encoded, FullJid, Iq, Jid, Presence, PresenceKind, Stanza, StanzaError, Timestamp,

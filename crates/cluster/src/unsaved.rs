@@ -14,10 +14,10 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use conclave_xmpp::{BareJid, PresenceKind, Stanza};
 use conclave_accounts::{AccountStep, DataChange};
 use conclave_muc::change::{HatStep, Item, Moderation};
 use conclave_muc::{Affiliation, Change, Outcome, RequestChange};
+use conclave_xmpp::{BareJid, PresenceKind, Stanza};
 
 /// The most unsaved bytes of a node. One account can fill the largest list of affiliations at once.
 pub const UNSAVED_BYTES_MAX: usize = 64 * 1024 * 1024;

@@ -2,7 +2,7 @@
 
 use conclave_meta::{FEATURE_LEVEL, ServiceSettings};
 
-use super::{Limits, RoomCreation, ParsedServiceSettings, Settings, check_in_cluster};
+use super::{Limits, ParsedServiceSettings, RoomCreation, Settings, check_in_cluster};
 
 impl Settings {
     /// Returns one sentence for each contradiction between settings. `cluster` has the cluster-wide values, which override the

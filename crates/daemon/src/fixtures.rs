@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use conclave_config::{SettingFlags, Settings};
-use conclave_daemon::admin::cluster::{Behind, ClusterStatus, RaftGroupRow, MoveRow, NodeRow, NodeStands};
+use conclave_daemon::admin::cluster::{Behind, ClusterStatus, MoveRow, NodeRow, NodeStands, RaftGroupRow};
 use conclave_daemon::run::Running;
 use conclave_meta::{FEATURE_LEVEL_MIN, MoveReason, MoveStage, PlannedMove};
 use conclave_node::shards::inventory::{Gaps, NodeInventory, ReplicaInventory};

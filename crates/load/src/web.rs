@@ -4,15 +4,15 @@
 //!
 //! Each request has its own TLS connection.
 
-use std::time::Duration;
 use std::net::SocketAddr;
+use std::time::Duration;
 
-use futures_util::future::try_join_all;
-use tokio::time::{sleep, timeout};
 use conclave_client::{login, tls};
 use conclave_xmpp::FullJid;
+use futures_util::future::try_join_all;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, sink};
 use tokio::net::TcpStream;
+use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tokio_rustls::rustls::RootCertStore;
@@ -20,10 +20,10 @@ use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 
 use crate::Result;
+use crate::client::{ACCOUNTS, ANSWER_MAX, LoadClient, between};
 use crate::cluster::{Clusters, MeasuredCluster, QUIET};
 use crate::figures::Distribution;
 use crate::processes::{Processes, require_connections};
-use crate::client::{ACCOUNTS, ANSWER_MAX, LoadClient, between};
 use crate::slot::Slot;
 
 /// With huge pages, memory would grow in steps of 2 MiB.

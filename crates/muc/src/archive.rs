@@ -193,8 +193,8 @@ fn write_message(query: &Query, kept: &ArchivedMessage, out: &mut String) {
     message.occupant_id.iter().for_each(|id| occupant_id(id).write(out, ns::CLIENT));
     if let Some(sender) = shown(query, kept) {
         // An import must not reveal the senders from the time when the room was anonymous.
-        let anonymous =
-            (query.is_of_service() && query.is_non_anonymous && !sender.shown).then(|| Element::new("anonymous", import_export::NS));
+        let anonymous = (query.is_of_service() && query.is_non_anonymous && !sender.shown)
+            .then(|| Element::new("anonymous", import_export::NS));
         sender.to_element().with_children(anonymous).write(out, ns::CLIENT);
     }
     out.push_str("</message>");

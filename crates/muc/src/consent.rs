@@ -5,10 +5,10 @@ use conclave_xmpp::{BareJid, Nick, Timestamp, keyed_hash};
 use unicode_normalization::UnicodeNormalization;
 
 use crate::affiliation::Affiliation;
+use crate::features::nickname;
 use crate::message_view::MessageView;
 use crate::role::Role;
 use crate::room::Outcome;
-use crate::features::nickname;
 
 /// The length at which the reason of a denial is cut, in characters. A client shows it as one error.
 const REASON_CHARS_MAX: usize = 1000;

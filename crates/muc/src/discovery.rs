@@ -6,14 +6,17 @@
 //! The service keeps no state between the steps of a command, so a client may send the form with its first request. A command
 //! becomes requests to rooms, and each room checks its request against its own state.
 
-use conclave_xmpp::{Condition, Contacts, Element, Encoded, Iq, IqKind, Message, MessageKind, Presence, PresenceKind, Stanza, StanzaError, ns, result_set, BareJid, DataForm, ErrorKind, Field, FieldKind, FormKind};
 use conclave_xmpp::commands::{ACTIONS, CommandStep, description, executing, status};
+use conclave_xmpp::{
+    BareJid, Condition, Contacts, DataForm, Element, Encoded, ErrorKind, Field, FieldKind, FormKind, Iq, IqKind, Message,
+    MessageKind, Presence, PresenceKind, Stanza, StanzaError, ns, result_set,
+};
 
-use crate::channel_search;
-use crate::listing::{Listing, RoomPage, RoomQuery, page_asked};
 use crate::change::Destruction;
+use crate::channel_search;
 use crate::features::admin::REASON;
 use crate::features::commands::given_session_id;
+use crate::listing::{Listing, RoomPage, RoomQuery, page_asked};
 use crate::refusal::Refusal;
 use crate::request::Service;
 use crate::service_request::ServiceRequest;

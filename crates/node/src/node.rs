@@ -13,13 +13,13 @@ use tracing::warn;
 
 use crate::accounts::AccountStore;
 use crate::accounts::outside_logins::OutsideLogins;
-use crate::membership::Cluster;
 use crate::edge::hub::Hub;
+use crate::edge::shared_feed::SharedFeed;
+use crate::membership::Cluster;
 use crate::sessions::resumption::migration;
 use crate::sessions::resumption::parking::Parking;
 use crate::sessions::session::handle::EndCause;
 use crate::sessions::session::table::SessionTable;
-use crate::edge::shared_feed::SharedFeed;
 use crate::sessions::transfers::Transfers;
 use crate::shards::inventory::Inventories;
 use crate::shards::probes::Probes;

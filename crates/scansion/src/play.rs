@@ -12,7 +12,7 @@ use crate::domains::Rename;
 use crate::exact;
 use crate::expect::Matching;
 use crate::extra::Extra;
-use crate::fault::{Cluster, NEEDS_DRILL, NoCluster, Door, FaultKind, Victim};
+use crate::fault::{Cluster, Door, FaultKind, NEEDS_DRILL, NoCluster, Victim};
 use crate::hook::Hook;
 use crate::ledger::{Arrivals, Fate};
 use crate::outcome::{FailureReason, PlayOutcome, ScriptFailure};
@@ -334,12 +334,7 @@ impl Player<'_> {
     }
 
     /// A script cannot know who else is connected to the node. So those clients resume at once, as apps do.
-    async fn inject(
-        &mut self,
-        victim: &Victim,
-        kind: FaultKind,
-        cluster: &mut impl Cluster,
-    ) -> Result<(), FailureReason> {
+    async fn inject(&mut self, victim: &Victim, kind: FaultKind, cluster: &mut impl Cluster) -> Result<(), FailureReason> {
         let node = match victim {
             Victim::HomeOf(jid) => cluster.home_of(jid).await.map_err(FailureReason::Cluster)?,
             Victim::NodeOf(client) => self.nodes[*client].ok_or(FailureReason::NotOnline)?,

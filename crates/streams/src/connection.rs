@@ -8,9 +8,9 @@ pub(crate) mod handshake;
 mod hang_up;
 mod login;
 mod refusals;
+mod settings;
 pub mod silence;
 mod stream_management;
-mod settings;
 mod transfer;
 
 use std::collections::VecDeque;
@@ -49,7 +49,7 @@ use silence::{Measure, Silence};
 use stream_management::Managed;
 use transfer::{read, write_outgoing};
 
-pub use settings::{Entrance, LookUp, ListenerSettings};
+pub use settings::{Entrance, ListenerSettings, LookUp};
 
 /// Timeout for writing the stream machine's own output, such as stream features and SASL replies.
 const WRITE_MAX: Duration = Duration::from_secs(10);
@@ -65,7 +65,12 @@ pub(crate) fn tcp_of(io: &Io) -> &TcpStream {
 }
 
 /// Serves a client. If its proxy names it in the HTTP request, `slot` counts for that address from then on.
-pub async fn serve(tcp: TcpStream, client: impl Into<RemoteEnd>, slot: Option<&mut ConnectionSlot>, terms: Arc<ListenerSettings>) {
+pub async fn serve(
+    tcp: TcpStream,
+    client: impl Into<RemoteEnd>,
+    slot: Option<&mut ConnectionSlot>,
+    terms: Arc<ListenerSettings>,
+) {
     let mut client: RemoteEnd = client.into();
     let outcome = served(tcp, &mut client, slot, terms.clone()).await;
 
@@ -77,7 +82,12 @@ pub async fn serve(tcp: TcpStream, client: impl Into<RemoteEnd>, slot: Option<&m
     }
 }
 
-async fn served(tcp: TcpStream, client: &mut RemoteEnd, slot: Option<&mut ConnectionSlot>, terms: Arc<ListenerSettings>) -> io::Result<()> {
+async fn served(
+    tcp: TcpStream,
+    client: &mut RemoteEnd,
+    slot: Option<&mut ConnectionSlot>,
+    terms: Arc<ListenerSettings>,
+) -> io::Result<()> {
     let mut deadline = Instant::now() + terms.unauthenticated_max;
     // The connection batches its writes itself, so Nagle's algorithm would gain nothing.
     tcp.set_nodelay(true)?;

@@ -72,7 +72,13 @@ impl Farewells {
     }
 
     /// Rejects a connection because a limit is reached.
-    pub(crate) fn without_place(&self, tcp: TcpStream, mut client: RemoteEnd, limit: (TurnedAway, usize), terms: &Arc<ListenerSettings>) {
+    pub(crate) fn without_place(
+        &self,
+        tcp: TcpStream,
+        mut client: RemoteEnd,
+        limit: (TurnedAway, usize),
+        terms: &Arc<ListenerSettings>,
+    ) {
         let error = self.note(client.peer(), limit);
         let Some(descriptor) = Descriptor::take(Purpose::Farewell) else { return };
         let Ok(permit) = self.0.told.clone().try_acquire_owned() else { return };

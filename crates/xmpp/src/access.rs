@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
-use crate::{BareJid, Condition, Jid, StanzaError};
 use crate::jid::a_labels;
+use crate::{BareJid, Condition, Jid, StanzaError};
 
 /// A measure of the service's admins against an address. Rooms and blocklists judge their own measures.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

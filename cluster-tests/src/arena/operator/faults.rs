@@ -1,6 +1,6 @@
 //! Faults of nodes and links. A lasting one comes only if every group keeps a majority without its victim.
 
-use conclave_daemon::admin::cluster::{ClusterStatus, RaftGroupRow, NodeStands};
+use conclave_daemon::admin::cluster::{ClusterStatus, NodeStands, RaftGroupRow};
 use conclave_meta::REPLICAS;
 
 use super::Finding;

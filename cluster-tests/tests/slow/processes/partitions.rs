@@ -5,7 +5,7 @@ use cluster_tests::arena::wait::LIMIT;
 use cluster_tests::traffic::client::{SERVICE, error_of, is_groupchat};
 use cluster_tests::{ClusterClient, ProcessCluster};
 use conclave_cluster::ShardMap;
-use conclave_daemon::admin::cluster::{RaftGroupRow, NodeStands};
+use conclave_daemon::admin::cluster::{NodeStands, RaftGroupRow};
 use conclave_xmpp::{BareJid, Element};
 use tokio::time::Instant;
 

@@ -10,7 +10,7 @@ use conclave_accounts::files::{FileAction, FileId, FileRecord};
 use conclave_muc::{BackendSettings, RoomPage, RoomQuery};
 use conclave_xmpp::{BareJid, Fragment, FullJid, Session};
 
-use super::answer::{BoundAt, FoundRoom, ShardRoomRow, HomeReply};
+use super::answer::{BoundAt, FoundRoom, HomeReply, ShardRoomRow};
 use super::request::{RequestKind, Search, WhichSessions};
 use super::room_list::WhichRooms;
 use super::teams::{TeamProgress, TeamQuery};

@@ -6,10 +6,10 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use conclave_xmpp::{Jid, Session};
 use conclave_muc::{Audience, Effect, SeatChange, Seated};
+use conclave_xmpp::{Jid, Session};
 
-use crate::delivery::frame::{Frame, Direct, Routed};
+use crate::delivery::frame::{Direct, Frame, Routed};
 use crate::planted::{self, Bug};
 
 /// The maximum number of frames with which an edge catches up. At 200 messages a second, that covers about 80 seconds.

@@ -8,13 +8,13 @@ use conclave_muc::{Affiliation, BackendSettings, Role, RoomPrefixes};
 use conclave_xmpp::{BareJid, Nick, Timestamp};
 use prost::Message;
 
-use super::{Decoded, archive};
 use super::log::{decode_config, decode_outcome, encode_config};
+use super::{Decoded, archive};
+use crate::feed::{FeedContent, FeedItem, FeedQuery, FeedStart, ShardCursor, ShardPage};
 use crate::shard::events::BackendState;
 use proto::event::Data;
 use proto::item::Content;
 use proto::query::Start;
-use crate::feed::{FeedContent, FeedItem, FeedQuery, FeedStart, ShardCursor, ShardPage};
 
 #[allow(missing_docs)]
 mod proto {

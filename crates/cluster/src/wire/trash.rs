@@ -5,7 +5,7 @@ use conclave_muc::ClockTime;
 use conclave_xmpp::{BareJid, Timestamp};
 use prost::Message;
 
-use crate::delivery::trash::{TrashAnswer, TrashedRoomRow, TrashOutcome, TrashRequest};
+use crate::delivery::trash::{TrashAnswer, TrashOutcome, TrashRequest, TrashedRoomRow};
 use crate::shard::trash::{EndCause, RoomEnd};
 use crate::wire::Decoded;
 use proto::request::Ask;

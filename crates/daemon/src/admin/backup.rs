@@ -6,18 +6,20 @@
 //!
 //! A file keeps the alarm `backup_incomplete` over a restart. The cluster's next backup ends it, at whichever node.
 
-use std::io::{self, Write, ErrorKind};
-use std::time::Duration;
 use std::fs;
+use std::io::{self, ErrorKind, Write};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use conclave_meta::{MetaRequest, UnixSeconds};
 use conclave_node::Node;
 use conclave_node::edge::envelopes;
+use conclave_node::membership::raft_dir;
 use conclave_node::storage::backup::{self, Collected, Destination, KEEPALIVE_INTERVAL};
 use conclave_node::storage::space::reserve_bytes;
 use conclave_node::tasks;
+use conclave_node::telemetry::alarms::Alarm;
 use conclave_raft::directory::Volume;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncWrite, AsyncWriteExt, BufReader};
@@ -25,8 +27,6 @@ use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tracing::{info, warn};
-use conclave_node::membership::raft_dir;
-use conclave_node::telemetry::alarms::Alarm;
 
 use super::listener::{read_line, say};
 use super::{Accepted, AdminError, SocketRequest, changes};
@@ -180,7 +180,10 @@ fn record_alarm(node: &Node, time: u64, shortage: Option<&str>) {
         None => fs::remove_file(alarm_path(node)),
     };
     if let Some(cause) = stored.err().filter(|cause| cause.kind() != ErrorKind::NotFound) {
-        warn!("cannot update {}: {cause}; the alarm `backup_incomplete` may be wrong after a restart", alarm_path(node).display());
+        warn!(
+            "cannot update {}: {cause}; the alarm `backup_incomplete` may be wrong after a restart",
+            alarm_path(node).display()
+        );
     }
 
     node.metrics.alarms.set(Alarm::BackupIncomplete, text);

@@ -14,7 +14,7 @@ use futures_util::future::join_all;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::PAUSE_MAX;
-use super::cluster::{ClusterStatus, RaftGroupRow, Membership, MoveRow, NodeFigures, NodeRow, NodeStands, Upgraded};
+use super::cluster::{ClusterStatus, Membership, MoveRow, NodeFigures, NodeRow, NodeStands, RaftGroupRow, Upgraded};
 use super::events::{self, NodeEvent};
 use super::node_states::{self, Gathered, handovers, witness};
 use super::upgrade;

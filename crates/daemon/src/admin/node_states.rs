@@ -25,7 +25,7 @@ use conclave_raft::{Group, GroupId, NodeId, RaftNode};
 use rustix::fs::statvfs;
 use tonic::{Code, Request, Response, Status};
 
-use super::cluster::{Behind, RaftGroupRow, NodeFigures, ScoreFigures};
+use super::cluster::{Behind, NodeFigures, RaftGroupRow, ScoreFigures};
 use super::cluster_of_node::own_view;
 use super::operations::undrain;
 use crate::open_rooms;

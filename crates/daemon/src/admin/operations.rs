@@ -6,7 +6,6 @@
 //! Lists come in pages. `after` is the key of the last row of the previous page, or `None` for the first page. On the admin
 //! socket the field is named `behind`. That name must stay, because commands talk to nodes of other versions.
 
-pub mod import_export;
 pub mod accounts;
 pub mod admins;
 pub mod affiliations;
@@ -22,6 +21,7 @@ pub mod drill;
 pub mod exports;
 pub mod feed;
 pub mod files;
+pub mod import_export;
 pub mod invitation_preview;
 pub mod invitations;
 pub mod join_requests;
@@ -63,7 +63,7 @@ use super::rooms::{AffiliationRow, IdleRoomRow, ModerationRow, OccupantRow, Room
 use super::{Accepted, AdminError, Done, Exported, NewToken, Obeyed, Page, RoomChanged, backup, events, protocol, safe_stop};
 use crate::admin::api::calls::Call;
 use crate::admin::api::login;
-use teams::replies::{TeamRow, GroupShown};
+use teams::replies::{GroupShown, TeamRow};
 
 /// The size limit of a response with messages, a group or an export. The fullest account has a page of about 5 MiB, and JSON can
 /// double that.

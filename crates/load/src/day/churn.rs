@@ -9,7 +9,7 @@ use conclave_xmpp::archive::SEARCH_FIELDS;
 use conclave_xmpp::ns;
 use futures_util::future::try_join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use tokio::time::{Instant, sleep_until, interval};
+use tokio::time::{Instant, interval, sleep_until};
 
 use super::schedule::{DevicePlan, Schedule};
 use super::server::{Candidate, Server, SetUp};
@@ -17,10 +17,10 @@ use super::visitor::Visitor;
 use super::{Day, stanzas};
 use crate::accounts::CLIENTS_AT_ONCE;
 use crate::cluster::{Clusters, MeasuredCluster};
+use crate::figures::Distribution;
 use crate::slot::Slot;
 use crate::web::{Port, RECORD_BYTES};
 use crate::{Result, room, search};
-use crate::figures::Distribution;
 
 const SETTINGS: [(&str, &str); 1] = [("CONCLAVE_GUESTS", "true")];
 

@@ -8,7 +8,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{Condition, ErrorKind, Nick, Stanza, Element, Message, MessageKind, Presence, StanzaError, ns};
+use conclave_xmpp::{Condition, Element, ErrorKind, Message, MessageKind, Nick, Presence, Stanza, StanzaError, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Join};
@@ -19,7 +19,7 @@ use crate::message_view::MessageView;
 use crate::occupant::Occupant;
 use crate::planted::{self, Bug};
 use crate::refusal::{By, Refusal};
-use crate::request::{Context, RoomRequest, RequestBody};
+use crate::request::{Context, RequestBody, RoomRequest};
 use crate::role::Role;
 use crate::room::{Outcome, Room, RoomState};
 

@@ -1,6 +1,6 @@
 //! The limits on the strings and lists that users send to rooms and to the service.
 
-use conclave_muc::discovery::{CommandCaller, plan_command, self, ServiceReply};
+use conclave_muc::discovery::{self, CommandCaller, ServiceReply, plan_command};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_muc::{Affiliation, Change, Room};
 use conclave_xmpp::{BareJid, Contacts, Nick, Stanza, ns};

@@ -12,8 +12,8 @@ use conclave_muc::archive::{self, ArchivedMessage};
 use conclave_muc::consent::{Assignment, Guard, Requested, Verdict};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_muc::{
-    AbsenceSettings, Audience, Change, ClockTime, Context, Effect, Entry, Letter, Origin, Outcome, RequestBody, Room, RoomRequest,
-    RoomTeams, Seats, Service, View, What,
+    AbsenceSettings, Audience, Change, ClockTime, Context, Effect, Entry, Letter, Origin, Outcome, RequestBody, Room,
+    RoomRequest, RoomTeams, Seats, Service, View, What,
 };
 use conclave_xmpp::parser::{NAMESPACES_MAX, Parser, ParserLimits, XmlEvent};
 use conclave_xmpp::{Attachment, BareJid, Encoded, FullJid, Message, Session, Stanza, Timestamp};

@@ -22,7 +22,7 @@ use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_accounts::features::import::ImportRequest;
 use conclave_accounts::features::import::messages::{ImportProgress, MessageImport};
 use conclave_cluster::ShardMap;
-use conclave_cluster::delivery::answer::{BoundAt, FoundRoom, ShardRoomRow, HomeReply};
+use conclave_cluster::delivery::answer::{BoundAt, FoundRoom, HomeReply, ShardRoomRow};
 use conclave_cluster::delivery::pairs::{DescribeRoom, EdgeEnds, EndSessions, ExportOf, HomeRequest, ImportReply};
 use conclave_cluster::delivery::request::{Request, RequestKind, Search, WhichSessions};
 use conclave_cluster::delivery::room_list::WhichRooms;

@@ -12,8 +12,8 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::task::unconstrained;
 use tracing::{debug, warn};
 
-use crate::sessions::edge_task::EdgeContext;
 use crate::edge::hub::Hub;
+use crate::sessions::edge_task::EdgeContext;
 use crate::sessions::session::ack_counter::Turn;
 use crate::sessions::session::proxy_requests::ask_once_as;
 use crate::sessions::session::table::SessionTable;

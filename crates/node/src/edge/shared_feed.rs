@@ -3,14 +3,14 @@
 //! While there are readers, one task for each shard polls the shard's newest cursor. A reader asks for a page only if its own
 //! cursor is older, and readers with the same cursor share the page. So a waiting reader costs a home nothing.
 
+use std::collections::VecDeque;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
-use std::collections::VecDeque;
 
 use conclave_cluster::feed::{FeedQuery, FeedStart, PAGE_BYTES_MAX, ShardCursor, ShardPage};
 use futures_util::FutureExt;
-use futures_util::future::{BoxFuture, join_all, Shared};
+use futures_util::future::{BoxFuture, Shared, join_all};
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::{Instant, timeout, timeout_at};
 

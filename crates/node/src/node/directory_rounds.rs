@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use conclave_accounts::doubts::Doubts;
 use conclave_accounts::{Account, Source};
-use conclave_logins::{Directory, Presence, Round, Sought, LoginError, check_filter};
-use conclave_meta::{Actor, AuditOutcome, Binding, Meta, MetaRequest, TeamId, Team, TeamEdit, TeamRequest};
+use conclave_logins::{Directory, LoginError, Presence, Round, Sought, check_filter};
+use conclave_meta::{Actor, AuditOutcome, Binding, Meta, MetaRequest, Team, TeamEdit, TeamId, TeamRequest};
 use conclave_xmpp::{BareJid, Feature};
 use tokio::time::{Instant, sleep};
 use tracing::{debug, info, warn};

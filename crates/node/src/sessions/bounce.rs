@@ -10,8 +10,8 @@ use conclave_xmpp::Session;
 use conclave_xmpp::backlog::Outgoing;
 use tokio::sync::{Semaphore, mpsc};
 
-use crate::sessions::edge_task::PendingRequest;
 use crate::edge::hub::Hub;
+use crate::sessions::edge_task::PendingRequest;
 use crate::sessions::session::ack_counter::Turn;
 use crate::telemetry::metrics::Refused;
 

@@ -22,9 +22,9 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until};
 use tracing::{debug, warn};
 
+use crate::edge::letters;
 use crate::rare_events::RareEvents;
 use crate::sessions::homes::Homes;
-use crate::edge::letters;
 use crate::sessions::resumption::JournalWriter;
 use crate::sessions::session::ack_counter::Turn;
 use crate::sessions::session::table::{SessionTable, ShardSessions};

@@ -3,13 +3,13 @@
 //! Messages without a text have a separate budget of the same size. Clients send chat states and markers automatically, and these
 //! must not delay the messages that users type. Nor must a login, in which a client enters all its rooms.
 
-use std::time::Duration;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::time::Duration;
 
 use conclave_config::Limits;
-use conclave_xmpp::{BareJid, Head, LeakyBucket, Stanza, Element, Iq, IqKind, PresenceKind, ns};
-use tokio::time::Instant;
 use conclave_xmpp::archive::SEARCH_FIELDS;
+use conclave_xmpp::{BareJid, Element, Head, Iq, IqKind, LeakyBucket, PresenceKind, Stanza, ns};
+use tokio::time::Instant;
 
 /// IQs to accounts have a budget that is this many times as large. For OMEMO in a room of fifty, a client fetches some 200 items.
 const ACCOUNT_IQS_FACTOR: u32 = 5;

@@ -19,8 +19,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::accounts::outside_logins::OutsideLogins;
 use crate::accounts::{AccountError, AccountStore};
-use crate::locks::Locked;
 use crate::edge::hub::Hub;
+use crate::locks::Locked;
 use crate::sessions::session::handle::SessionHandle;
 use crate::tasks;
 

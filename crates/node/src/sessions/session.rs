@@ -32,8 +32,8 @@ use tokio::runtime::Handle;
 use tokio::time::{sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::sessions::bounce;
 use crate::edge::hub::Hub;
+use crate::sessions::bounce;
 use crate::sessions::outbound::Outflow;
 use ack_counter::AckCounter;
 use handle::{EndCause, SessionHandle};

@@ -15,7 +15,7 @@ use tokio::sync::watch;
 use tracing::{info, warn};
 
 use crate::vital;
-use conclave_config::{AccountsAt, AdminsInRooms, BackendUnreachable, RoomCreation, ParsedServiceSettings, Settings, WhoMay};
+use conclave_config::{AccountsAt, AdminsInRooms, BackendUnreachable, ParsedServiceSettings, RoomCreation, Settings, WhoMay};
 
 #[derive(Clone, Debug)]
 pub struct NodeHomeSettings {

@@ -7,23 +7,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_meta::wholeness::{GroupReplicas, ReplicaReport, Wholeness};
+use conclave_meta::{DiskBytes, NodeCapacity};
 use conclave_raft::{NodeId, RaftNode};
 use futures_util::future::join_all;
-use conclave_meta::{DiskBytes, NodeCapacity};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use tonic::{Request, Response, Status};
 
+use crate::membership::moves::Capacities;
 use crate::membership::{Cluster, ReplicaGuard, number_of, raft_id};
 use crate::peer_calls::call;
 use crate::planted::{self, Bug};
 use crate::shards::shard_task::Replicas;
 use crate::start_gate::starting;
 use crate::storage::archives::{ArchiveState, Archives, archive_dir};
-use crate::storage::files::{FilesService, MissingFiles, Files};
+use crate::storage::files::{Files, FilesService, MissingFiles};
 use crate::storage::inventory_wire as wire;
 use crate::storage::scrub::{Handover, Holders, Scrubber, is_connected, is_down};
-use crate::membership::moves::Capacities;
 use crate::storage::space::{bytes_below, state_bytes};
 
 use wire::inventory_client::InventoryClient;

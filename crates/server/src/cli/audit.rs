@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use conclave_daemon::admin::call::CliError;
-use conclave_daemon::admin::operations::audit::{ListedAuditRow, AuditList};
+use conclave_daemon::admin::operations::audit::{AuditList, ListedAuditRow};
 use conclave_xmpp::Timestamp;
 
 use crate::args::{WithJson, WithNode};

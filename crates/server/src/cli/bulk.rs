@@ -10,13 +10,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use conclave_daemon::admin::call::CliError;
 use conclave_daemon::args::WhichNode;
+use conclave_daemon::run::Signals;
 use conclave_node::locks::Locked;
 use conclave_node::storage::space::reserve_bytes_in;
 use conclave_raft::directory::sync_parent;
 use rustix::fs::{fstatvfs, statvfs};
-use tempfile::NamedTempFile;
-use conclave_daemon::run::Signals;
 use rustix::process::Signal;
+use tempfile::NamedTempFile;
 
 /// A writer measures the free space after this many bytes. The smallest reserve is far larger.
 const MEASURE_BYTES: usize = 1024 * 1024;

@@ -4,7 +4,7 @@ use clap::{Args, Subcommand};
 use conclave_daemon::admin::SocketRequest;
 use conclave_daemon::admin::call::{CliError, obtain};
 use conclave_daemon::admin::cluster::ranges;
-use conclave_daemon::admin::operations::teams::replies::{TeamRow, GroupShown, RemainingRow, UnfitItems};
+use conclave_daemon::admin::operations::teams::replies::{GroupShown, RemainingRow, TeamRow, UnfitItems};
 use conclave_daemon::admin::operations::teams::{
     GroupAdd, GroupAttach, GroupCreate, GroupDelete, GroupDetach, GroupList, GroupRemove, GroupSet, GroupShow,
 };

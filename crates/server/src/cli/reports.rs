@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand};
 use conclave_daemon::admin::call::{CliError, obtain};
-use conclave_daemon::admin::operations::reports::{CloseReports, ReopenReports, ReportRow, ReportList, Reported};
+use conclave_daemon::admin::operations::reports::{CloseReports, ReopenReports, ReportList, ReportRow, Reported};
 use conclave_daemon::args::WhichNode;
 use conclave_daemon::terminal;
 

@@ -4,7 +4,7 @@ use clap::Subcommand;
 use conclave_daemon::admin::NewToken;
 use conclave_daemon::admin::call::{CliError, obtain};
 use conclave_daemon::admin::cluster::day;
-use conclave_daemon::admin::operations::tokens::{TokenAdd, TokenDel, TokenDeleted, TokenRow, TokenRows, TokenList};
+use conclave_daemon::admin::operations::tokens::{TokenAdd, TokenDel, TokenDeleted, TokenList, TokenRow, TokenRows};
 use conclave_daemon::terminal;
 use conclave_node::ticks;
 use serde::Serialize;

@@ -32,7 +32,8 @@ mod tests {
 
     fn status(meta: &[u32], voters: &[u32], learners: &[u32]) -> ClusterStatus {
         let meta = RaftGroupRow { voters: meta.to_vec(), ..RaftGroupRow::default() };
-        let shard = RaftGroupRow { shard: Some(0), voters: voters.to_vec(), learners: learners.to_vec(), ..RaftGroupRow::default() };
+        let shard =
+            RaftGroupRow { shard: Some(0), voters: voters.to_vec(), learners: learners.to_vec(), ..RaftGroupRow::default() };
         ClusterStatus { groups: vec![meta, shard], ..ClusterStatus::default() }
     }
 

@@ -8,7 +8,7 @@ use conclave_xmpp::BareJid;
 
 use super::Rooms;
 use crate::delivery::answer::HomeReply;
-use crate::delivery::trash::{TrashAnswer, TrashedRoomRow, TrashOutcome, TrashRequest};
+use crate::delivery::trash::{TrashAnswer, TrashOutcome, TrashRequest, TrashedRoomRow};
 use crate::erasure::TrashBounds;
 use crate::home::answers::Asking;
 use crate::home::context::HomeContext;

@@ -59,7 +59,8 @@ impl Rooms {
                 }
 
                 let teams = AttachedTeams { teams: &home.shared.directory.teams, room: &room };
-                let terms = AbsenceSettings { teams: &teams, guards_joins: home.shard.backend_settings().guarded_joins.covers(jid) };
+                let terms =
+                    AbsenceSettings { teams: &teams, guards_joins: home.shard.backend_settings().guarded_joins.covers(jid) };
                 let letters = room.copies_of_purge(&change, context.now, terms);
 
                 self.trash.propose(home, TrashChange::Edit { id, room: jid.clone(), change: change.into() });

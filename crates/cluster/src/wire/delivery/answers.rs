@@ -4,7 +4,7 @@ use conclave_xmpp::{BareJid, Encoded, Fragment, FullJid, Nick, StanzaName, Times
 
 use super::blocking::{decode_addresses, encode_addresses};
 use super::{Decoded, accounts, card, letters, listings, message_imports, proto, read_session, session, teams};
-use crate::delivery::answer::{Answer, BoundAt, FoundRoom, Replayed, ShardRoomRow, HomeReply};
+use crate::delivery::answer::{Answer, BoundAt, FoundRoom, HomeReply, Replayed, ShardRoomRow};
 use crate::gateway::takeover::{RemotePage, RemoteSeat};
 use crate::wire::account_steps::fast_tokens;
 use crate::wire::journal::{decode_stanza, encode_stanza};
@@ -102,7 +102,9 @@ pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
         Some(From::CaughtUp(caught_up)) => decode_caught_up(caught_up).unwrap_or(HomeReply::Missed),
         Some(From::Heard(number)) => HomeReply::Heard(number),
         Some(From::Unconfirmed(last)) => accounts::decode_last(last).map_or(HomeReply::Unreadable, HomeReply::Unconfirmed),
-        Some(From::TrashedFiles(lines)) => file_records::decode_lines(lines).map_or(HomeReply::Unreadable, HomeReply::TrashedFiles),
+        Some(From::TrashedFiles(lines)) => {
+            file_records::decode_lines(lines).map_or(HomeReply::Unreadable, HomeReply::TrashedFiles)
+        }
         Some(From::File(answer)) => file_records::decode_answer(answer),
         Some(From::Exported(page)) => accounts::decode_export(page).map_or(HomeReply::Unreadable, HomeReply::Exported),
         Some(From::RemoteSessions(page)) => {

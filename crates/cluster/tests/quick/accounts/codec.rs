@@ -11,8 +11,8 @@ use conclave_accounts::features::pending::{Fallback, Pending, PendingChange, Quo
 use conclave_accounts::features::pep::{Access, Item, LastItem, NodeConfig, Payload};
 use conclave_accounts::features::push::PushRegistration;
 use conclave_accounts::features::remote_rooms::{
-    Cursor, HeldMessage, KnownOccupant, OwnMessage, OwnPresence, Repair, RepairStep, RoomPassword, RoomView, SeatAbroad, SeatChange,
-    SeatStage, ViewChange,
+    Cursor, HeldMessage, KnownOccupant, OwnMessage, OwnPresence, Repair, RepairStep, RoomPassword, RoomView, SeatAbroad,
+    SeatChange, SeatStage, ViewChange,
 };
 use conclave_accounts::features::roster::Contact;
 use conclave_accounts::features::subscription::Subscription;

@@ -3,11 +3,17 @@
 use conclave_meta::survival::{Fault, NodeFault};
 use conclave_meta::wholeness::BEHIND_MAX;
 
-use super::{ClusterHealth, ClusterStatus, RaftGroupRow, NodeRow, named};
+use super::{ClusterHealth, ClusterStatus, NodeRow, RaftGroupRow, named};
 
 impl ClusterStatus {
     /// Builds a status, and derives the health from the nodes and groups.
-    pub fn new(cluster: String, told_by: u32, feature_level: u32, nodes: Vec<NodeRow>, groups: Vec<RaftGroupRow>) -> ClusterStatus {
+    pub fn new(
+        cluster: String,
+        told_by: u32,
+        feature_level: u32,
+        nodes: Vec<NodeRow>,
+        groups: Vec<RaftGroupRow>,
+    ) -> ClusterStatus {
         let mut status = ClusterStatus { cluster, told_by, feature_level, nodes, groups, ..ClusterStatus::default() };
         status.gateway = status.nodes.iter().find(|line| line.gateway().is_some() && !line.is_away()).map(|line| line.node);
         status.prefer_no_held_down_node();

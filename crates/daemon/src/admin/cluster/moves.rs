@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::units::bytes;
-use super::{ClusterStatus, RaftGroupRow, NodeRow, NodeStands, named};
+use super::{ClusterStatus, NodeRow, NodeStands, RaftGroupRow, named};
 
 /// A change of the nodes of one shard.
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]

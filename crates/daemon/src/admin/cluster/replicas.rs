@@ -4,7 +4,7 @@ use conclave_meta::wholeness::{GroupReplicas, Wholeness};
 use conclave_node::shards::inventory::{Gaps, NodeInventory};
 
 use super::units::{bytes, span};
-use super::{ClusterStatus, RaftGroupRow, NodeRow, named};
+use super::{ClusterStatus, NodeRow, RaftGroupRow, named};
 
 pub struct NodeProgress {
     pub node: u32,

@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::health::have;
-use super::{ClusterStatus, RaftGroupRow, NodeRow, NodeStands, named};
+use super::{ClusterStatus, NodeRow, NodeStands, RaftGroupRow, named};
 
 /// The further failures after which all rooms and accounts would still be served.
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug, Default)]

@@ -4,7 +4,7 @@
 use conclave_meta::survival::{ClusterView, GroupView, NodePhase, NodeView};
 use conclave_node::telemetry::alarms::Alarm;
 
-use super::{ClusterStatus, RaftGroupRow, NodeRow, NodeStands};
+use super::{ClusterStatus, NodeRow, NodeStands, RaftGroupRow};
 
 impl ClusterStatus {
     pub fn view(&self) -> ClusterView {

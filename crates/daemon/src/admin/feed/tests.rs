@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use conclave_cluster::feed::{FeedContent, FeedItem, FeedQuery};
 use conclave_muc::events::{Event, EventData};
-use conclave_node::locks::Locked;
 use conclave_node::edge::shared_feed::SharedFeed;
+use conclave_node::locks::Locked;
 use conclave_preload::Dice;
 use conclave_xmpp::{BareJid, Timestamp};
 use futures_util::future::join_all;

@@ -18,8 +18,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tracing::info;
 
-use super::import_export::with_retries;
 use super::deletions::UserDel;
+use super::import_export::with_retries;
 use super::in_time;
 use super::suspensions::{AccountRow, UserRows};
 use crate::admin::api::calls::{Call, Verb};

@@ -3,8 +3,8 @@
 use clap::Args;
 use conclave_accounts::features::announcement::Announcement;
 use conclave_meta::ApiRight;
-use conclave_node::seed;
 use conclave_node::edge::hub::announcements::{AnnounceError, Announced};
+use conclave_node::seed;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;

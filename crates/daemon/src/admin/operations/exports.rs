@@ -13,8 +13,8 @@ use futures_util::stream::FuturesOrdered;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
 
-use super::import_export::{ExportAccount, ExportRoom};
 use super::accounts::UserExport;
+use super::import_export::{ExportAccount, ExportRoom};
 use super::in_time;
 use crate::admin::pages::{page, row};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, Exported, Operation, Page, Query};

@@ -8,5 +8,6 @@ pub(super) use accounts::with_retries;
 pub use accounts::{AccountImport, ExportAccount, FindUnusedImports, ImportAccount, LoginSource, Merge, UnusedImports};
 pub use messages::{DirectBatch, DirectImport, ImportDirectMessages};
 pub use rooms::{
-    ExportRoom, GetImportSettings, ImportMessages, ImportRoom, ImportStep, ImportSettings, PartEnd, RoomImport, RoomLimits, shortened,
+    ExportRoom, GetImportSettings, ImportMessages, ImportRoom, ImportSettings, ImportStep, PartEnd, RoomImport, RoomLimits,
+    shortened,
 };

@@ -23,7 +23,7 @@ use crate::admin::pages::page;
 use crate::admin::rooms::Rooms;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, Operation, Page, Query, Reason};
 use change::{edit, local_meta, options, report};
-use replies::{TeamRow, GroupShown};
+use replies::{GroupShown, TeamRow};
 
 pub(crate) use calls::calls;
 pub use change::WhichGroup;

@@ -11,8 +11,8 @@ use tracing::info;
 
 use super::{Registrar, refusal};
 use crate::accounts::AccountError;
-use crate::membership::AuditText;
 use crate::edge::hub::announcements::{AnnounceError, Announced};
+use crate::membership::AuditText;
 use crate::sessions::session::handle::SessionHandle;
 
 impl Registrar {

@@ -14,8 +14,8 @@ use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 
 use super::{JournalWriter, Mode};
-use crate::locks::Locked;
 use crate::edge::hub::Hub;
+use crate::locks::Locked;
 use crate::sessions::session::arrival::locate;
 use crate::sessions::session::handle::{EndCause, SessionHandle};
 use crate::sessions::session::table::SessionTable;

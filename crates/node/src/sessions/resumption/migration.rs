@@ -9,8 +9,8 @@ use tracing::warn;
 use super::fetch::Peers;
 use super::wire::keeper_client::KeeperClient;
 use super::{Mode, wire};
-use crate::peer_calls::{CallError, call};
 use crate::edge::hub::Hub;
+use crate::peer_calls::{CallError, call};
 use crate::sessions::session::handle::{EndCause, SessionHandle};
 
 /// Migrates all sessions that can continue on another node, and then stops sending the journal to the standby.

@@ -26,8 +26,8 @@ use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
-use crate::locks::Locked;
 use crate::edge::hub::Hub;
+use crate::locks::Locked;
 use crate::sessions::pace::{Meter, Pace};
 use crate::sessions::session::OpenSession;
 use crate::sessions::session::ack_counter::AckCounter;

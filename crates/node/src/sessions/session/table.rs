@@ -13,8 +13,8 @@ use conclave_cluster::journal::marks::Progress;
 use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::{BareJid, Encoded, Jid, JidError, Nick, Session, Stanza, Timestamp};
 
-use crate::locks::Locked;
 use crate::edge::hub::avatars::NewAvatars;
+use crate::locks::Locked;
 use crate::sessions::session::budget::BudgetTable;
 use crate::sessions::session::handle::{EndCause, SessionHandle, Taken};
 use crate::telemetry::metrics::{Metrics, Refused};

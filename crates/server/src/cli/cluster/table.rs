@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use conclave_daemon::admin::cluster::units::bytes;
 use conclave_daemon::admin::cluster::{
-    AwaitedMoves, ClusterHealth, ClusterStatus, RaftGroupRow, LAG_OF_EMPTY_MIN, MoveRow, NodeRow, NodeStands, ranges, utc,
+    AwaitedMoves, ClusterHealth, ClusterStatus, LAG_OF_EMPTY_MIN, MoveRow, NodeRow, NodeStands, RaftGroupRow, ranges, utc,
 };
 use conclave_daemon::terminal::{self, escaped};
 use conclave_meta::wholeness::Wholeness;
@@ -151,7 +151,8 @@ fn node_row(node: &NodeRow, status: &ClusterStatus) -> [String; 9] {
 
 /// Describes which groups a node leads. Shards are only counted, because the table of groups lists them.
 fn leads(node: &NodeRow, status: &ClusterStatus) -> String {
-    let leads: Vec<&RaftGroupRow> = status.groups.iter().filter(|group| group.is_led() && group.leader == Some(node.node)).collect();
+    let leads: Vec<&RaftGroupRow> =
+        status.groups.iter().filter(|group| group.is_led() && group.leader == Some(node.node)).collect();
     let meta = leads.iter().any(|group| group.shard.is_none()).then(|| "meta".to_owned());
     let shards = match leads.iter().filter(|group| group.shard.is_some()).count() {
         0 => None,

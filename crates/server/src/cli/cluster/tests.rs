@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use clap::Parser;
 use conclave_daemon::admin::Target;
-use conclave_daemon::admin::cluster::{ClusterStatus, RaftGroupRow, Membership, NodeFigures, NodeRow, NodeStands, Upgraded};
+use conclave_daemon::admin::cluster::{ClusterStatus, Membership, NodeFigures, NodeRow, NodeStands, RaftGroupRow, Upgraded};
 use conclave_daemon::admin::events::NodeEvent;
 use expect_test::expect;
 

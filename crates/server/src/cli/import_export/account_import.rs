@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
 use conclave_daemon::admin::call::CliError;
-use conclave_daemon::admin::operations::import_export::{AccountImport, ImportAccount, LoginSource, Merge, ImportSettings, shortened};
+use conclave_daemon::admin::operations::import_export::{
+    AccountImport, ImportAccount, ImportSettings, LoginSource, Merge, shortened,
+};
 use conclave_daemon::args::WhichNode;
 use conclave_node::locks::Locked;
 use conclave_xmpp::{BareJid, JidError, Mechanism};

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use conclave_daemon::admin::call::{CliError, obtain};
 use conclave_daemon::admin::operations::import_export::{ImportSettings, shortened};
-use conclave_daemon::admin::operations::teams::replies::{TeamRow, GroupShown};
+use conclave_daemon::admin::operations::teams::replies::{GroupShown, TeamRow};
 use conclave_daemon::admin::operations::teams::{GroupAdd, GroupCreate, GroupList, GroupRemove, GroupShow, WhichGroup};
 use conclave_daemon::args::WhichNode;
 use conclave_meta::{Team, Teams};

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::sync::Mutex;
 
 use conclave_daemon::admin::call::{CliError, obtain};
-use conclave_daemon::admin::operations::import_export::{FindUnusedImports, ImportSettings};
 use conclave_daemon::admin::operations::accounts::UserList;
+use conclave_daemon::admin::operations::import_export::{FindUnusedImports, ImportSettings};
 use conclave_daemon::admin::operations::suspensions::{UserRows, UserSuspend};
 use conclave_daemon::args::WhichNode;
 use conclave_node::locks::Locked;

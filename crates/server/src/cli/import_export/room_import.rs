@@ -6,7 +6,9 @@ use std::sync::Mutex;
 
 use conclave_daemon::admin::IMPORT_BYTES_MAX;
 use conclave_daemon::admin::call::CliError;
-use conclave_daemon::admin::operations::import_export::{ImportMessages, ImportRoom, ImportStep, ImportSettings, PartEnd, RoomImport};
+use conclave_daemon::admin::operations::import_export::{
+    ImportMessages, ImportRoom, ImportSettings, ImportStep, PartEnd, RoomImport,
+};
 use conclave_daemon::args::WhichNode;
 use conclave_muc::import_export::{ImportedMessage, RoomHead};
 use conclave_node::locks::Locked;

@@ -6,15 +6,15 @@
 use std::collections::BTreeSet;
 use std::io::Write;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
-use std::thread::sleep;
-use std::time::{Duration, Instant};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
 
 use conclave_config::Settings;
 use conclave_streams::peers::srv_targets;
 use conclave_xmpp::jid::a_labels;
-use reqwest::{Url, StatusCode};
+use reqwest::{StatusCode, Url};
 use tokio::runtime::Runtime;
 
 use conclave_daemon::coturn::address_behind_nat;
@@ -28,8 +28,8 @@ use tokio_rustls::rustls::server::ParsedCertificate;
 use tokio_rustls::rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 
 use super::machine::Machine;
-use super::{Outcome, SetupArgs, say, settings, web_host};
 use super::network::{self, ANSWER_MAX, CA_VARIABLE};
+use super::{Outcome, SetupArgs, say, settings, web_host};
 
 /// How long a node or a relay may take to open its ports, or to load a new certificate.
 const OPENING_MAX: Duration = Duration::from_secs(20);

@@ -15,9 +15,9 @@ use conclave_daemon::{sheet, terminal};
 
 use super::link_file::SavedLinks;
 use crate::args::AsJson;
-use crate::cli::listing;
 use crate::cli::import_export::report::{Fate, Kind, Remark, Report};
 use crate::cli::import_export::{ask, progress};
+use crate::cli::listing;
 
 /// The arguments that describe a single invitation.
 const SINGLE: [&str; 2] = ["name", "full_name"];

@@ -10,7 +10,7 @@ use conclave_daemon::admin::cluster::ClusterStatus;
 use conclave_daemon::admin::operations::accounts::UserList;
 use conclave_daemon::admin::operations::cluster::GetClusterStatus;
 use conclave_daemon::admin::operations::drill::DrillEnd;
-use conclave_daemon::admin::operations::sessions::{SessionRow, SessionList};
+use conclave_daemon::admin::operations::sessions::{SessionList, SessionRow};
 use conclave_daemon::args::WhichNode;
 use conclave_xmpp::{BareJid, DRILL_PREFIX};
 use tokio::task::spawn_blocking;

@@ -1,27 +1,27 @@
 //! Writes the batches of a link's sessions and has the remote confirm them, for as long as one stream lasts.
 
 use std::pin::pin;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use std::sync::Arc;
 
 use bytes::BytesMut;
 use conclave_cluster::edge::{Bounce, Undelivered};
-use conclave_cluster::gateway::confirmations::{BreakCause, KnownLimit, Confirmed};
+use conclave_cluster::gateway::confirmations::{BreakCause, Confirmed, KnownLimit};
 use conclave_cluster::gateway::writing::{drop_senders, next_bytes, write_batch};
 use conclave_node::locks::Locked;
 use conclave_node::ticks;
+use conclave_xmpp::management::Miscount;
 use conclave_xmpp::peer::End;
+use conclave_xmpp::stream::count_too_high;
 use conclave_xmpp::{StreamCondition, StreamError, management};
 use tokio::io::AsyncWriteExt;
 use tokio::time::{sleep_until, timeout};
-use conclave_xmpp::management::Miscount;
-use conclave_xmpp::stream::count_too_high;
 
-use super::task::{CHECK_EVERY, LinkTask};
-use crate::peers::{AckGuard, RemoteKind, RemoteStream, SETTLE_MAX, PeerAcks};
-use crate::connection::silence;
 use super::Outlet;
+use super::task::{CHECK_EVERY, LinkTask};
+use crate::connection::silence;
+use crate::peers::{AckGuard, PeerAcks, RemoteKind, RemoteStream, SETTLE_MAX};
 
 /// The writer takes no batch while the socket has not taken this much.
 const BUFFER_BYTES: usize = 64 * 1024;

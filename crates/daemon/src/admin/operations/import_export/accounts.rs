@@ -18,9 +18,9 @@ use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
+use super::rooms::shortened;
 use crate::admin::operations::accounts::UserExport;
 use crate::admin::operations::in_time;
-use super::rooms::shortened;
 use crate::admin::room_actions::RETRY_PAUSE;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Exported, Operation, Query};
 
@@ -413,7 +413,9 @@ async fn pages(node: &Node, jid: &BareJid) -> Result<[ExportPage; 2], AdminError
 }
 
 /// Repeats a request to a home during a failover.
-pub(in crate::admin::operations) async fn with_retries<T, F: Future<Output = Option<T>>>(ask: impl Fn() -> F) -> Result<T, AdminError> {
+pub(in crate::admin::operations) async fn with_retries<T, F: Future<Output = Option<T>>>(
+    ask: impl Fn() -> F,
+) -> Result<T, AdminError> {
     in_time(async move {
         loop {
             if let Some(answer) = ask().await {

@@ -7,8 +7,8 @@ use conclave_cluster::delivery::teams::TeamQuery;
 use conclave_meta::{Meta, MetaRefusal, Team, TeamEdit, TeamId, TeamRefusal, TeamRequest};
 use conclave_node::Node;
 use conclave_node::accounts::AccountError;
-use conclave_node::membership::MetaError;
 use conclave_node::edge::hub::team_logins::HOMES_WAIT_MAX;
+use conclave_node::membership::MetaError;
 use serde::{Deserialize, Serialize};
 
 use super::replies::GroupShown;

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use conclave_cluster::delivery::teams::TeamQuery;
 use conclave_meta::{ApiRight, Meta, MetaRefusal, Team, TeamId, TeamRefusal, TeamRequest, TrashedTeam};
 use conclave_node::Node;
-use conclave_node::membership::MetaError;
 use conclave_node::edge::hub::team_logins::HOMES_WAIT_MAX;
+use conclave_node::membership::MetaError;
 use conclave_xmpp::{BareJid, Feature};
 
 use super::{Kind, Selection, TrashRow, missing, shown_time};
