@@ -126,7 +126,7 @@ pub(super) async fn check_expected(inner: &Inner) -> Result<(), String> {
         return Ok(());
     }
 
-    // A missing marker is what this needs.
+    // The error is ignored, because a node with an unknown level has no marker to delete.
     let _ = tokio::fs::remove_file(marker(&inner.settings.dir)).await;
     Err(too_old(meta.topology().feature_level()))
 }

@@ -1,5 +1,5 @@
 //! Backpressure for IQs (I24 in `docs/reference/guarantees.md`). A client's IQ waits until the session's queue has space for the
-//! answer. The client's later stanzas wait behind it, but the connection keeps writing.
+//! answer. Meanwhile the node handles no later stanza of that client, but keeps writing to its connection.
 //!
 //! Without stream management, the connection stops reading, so TCP makes the client wait. With stream management, the client's
 //! acknowledgements free queue space, but they arrive behind the IQ. So the connection reads ahead, and handles them first.

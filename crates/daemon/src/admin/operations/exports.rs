@@ -19,7 +19,7 @@ use super::in_time;
 use crate::admin::pages::{page, row};
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, Exported, Operation, Page, Query};
 
-/// The maximum number of names in a request. The first pages of so many usual accounts or rooms fit into one response.
+/// The maximum number of names in a request. The first pages of 200 typical accounts or rooms fit into one response.
 pub const EXPORT_NAMES_MAX: usize = 200;
 
 /// How many accounts or rooms are read at once while their size is unknown. The pages of a full account have some megabytes.
