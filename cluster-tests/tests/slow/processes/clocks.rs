@@ -90,6 +90,11 @@ async fn a_lone_node_follows_no_jump_and_a_command_takes_the_time_back() {
     assert_eq!(days_off(&arena, &room).await, [0], "hidden by the restart");
     assert!(repair(&[]).unwrap_err().contains("has jumped"));
 
+    // By the system clock, this time has passed. The node dates all new messages before it.
+    let tomorrow = wall_clock().plus(DAY_MS as u64).to_string();
+    let refusal = arena.tell(1, &["room", "purge", "--sender", "user", "--since", &tomorrow]).unwrap_err();
+    assert!(refusal.contains("ignores this system clock"), "{refusal}");
+
     // The operator believes the wrong clock, and notices it later.
     repair(&["--accept-clocks"]).unwrap();
     let mut client = ClusterClient::must_open(&arena.doors().of(1).unwrap(), "user2", "later").await;

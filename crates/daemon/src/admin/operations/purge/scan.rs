@@ -2,11 +2,13 @@
 //!
 //! The cursor `PLACE/ID` continues in that room after that message. `PLACE` alone continues with the next room.
 
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
+use conclave_cluster::clocks::is_ahead;
 use conclave_muc::archive::MessageSearch;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::Node;
+use conclave_node::ticks::wall_clock;
 use conclave_xmpp::{BareJid, Stamp, Timestamp};
 use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, timeout_at};
@@ -50,6 +52,9 @@ impl<'a> Scan<'a> {
         let sender = parse_sender(&asked.account, node)?;
         let only = asked.room.map(|room| node.domains().room(&room)).transpose()?;
         let scope = Scope { only, since: start_of(&asked.since, asked.until.as_deref()) };
+        if let Some(since) = scope.since {
+            check_reached(since)?;
+        }
 
         let cursor = asked.cursor.unwrap_or_default();
         let (last, after) = cursor.split_once('/').map_or((cursor.as_str(), None), |(place, id)| (place, Some(id.to_owned())));
@@ -192,6 +197,19 @@ fn is_empty_end(page: &MessagePage) -> bool {
 fn start_of(since: &str, until: Option<&str>) -> Option<Timestamp> {
     let is_end_valid = until.is_none_or(|until| Stamp::parse_end(until).is_some());
     Stamp::parse_start(since).filter(|_| is_end_valid).map(|start| start.time)
+}
+
+/// After a long downtime, the cluster's time can lag behind the system clock. New messages are then dated before a recent `since`.
+fn check_reached(since: Timestamp) -> Result<(), AdminError> {
+    let now = wall_clock();
+    let has_passed = UNIX_EPOCH.elapsed().is_ok_and(|system| u128::from(since.0) <= system.as_millis());
+    if has_passed && is_ahead(since, now) {
+        return Err(AdminError::conflict(format!(
+            "the cluster ignores this system clock, and dates new messages {now}. Give a time by that date, \
+             or see `conclave cluster status`"
+        )));
+    }
+    Ok(())
 }
 
 /// An account, or another server as `@example.net`. The address of a room is refused, because as a filter it would match everybody.
