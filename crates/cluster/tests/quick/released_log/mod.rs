@@ -3,8 +3,8 @@
 
 pub mod digest;
 
+use std::fs;
 use std::path::Path;
-use std::{fs, thread};
 
 use conclave_testkit::fixtures::{Fixture, unpack_all};
 
@@ -22,10 +22,8 @@ fn entries_of_earlier_levels_make_the_records_that_they_made_then() {
     releases.sort_by_key(level_of);
     let newest = releases.iter().rev().take(crate::RELEASES_APPLIED);
 
-    let applied: usize = thread::scope(|scope| {
-        let checks: Vec<_> = newest.map(|release| scope.spawn(|| check(release))).collect();
-        checks.into_iter().map(|check| check.join().unwrap()).sum()
-    });
+    // A thread for each release would starve the nodes of other tests.
+    let applied: usize = newest.map(check).sum();
     assert!(releases.len() >= 10, "only {} releases", releases.len());
     assert!(applied >= LOGS.len(), "only {applied} logs");
 }
