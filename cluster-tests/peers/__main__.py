@@ -60,6 +60,8 @@ def run_inside(arguments: argparse.Namespace) -> None:
     assert os.getpid() == 1, "a case changes routes and mounts, so it needs namespaces of its own"
     given = [(ROOT / path).resolve() for path in os.environ.pop("CONCLAVE_SCENARIOS", "").split(":") if path]
     lab = Lab(arguments.conclave.resolve(), arguments.scansion.resolve(), arguments.rounds, arguments.scenarios, given)
+    # A node would refuse this variable as an unknown setting.
+    os.environ.pop("CONCLAVE_OLD", None)
     os.chdir(arguments.results / arguments.inside)
     network.create()
     asyncio.run(CASES[arguments.inside](lab))
