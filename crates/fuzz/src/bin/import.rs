@@ -10,7 +10,7 @@ use conclave_accounts::features::import::{AccountPlan, archive, budget, login};
 use conclave_daemon::sheet::invitees;
 use conclave_fuzz::DECOY;
 use conclave_muc::Context;
-use conclave_muc::import_export::{ImportPlan, LaterDecisions, ImportedMessage};
+use conclave_muc::import_export::{ImportPlan, ImportedMessage, LaterDecisions};
 use conclave_server::cli::import_export::account_file::{self, AccountFile, Entry, MessageList};
 use conclave_server::cli::import_export::account_table;
 use conclave_server::cli::import_export::room_file::RoomReader;

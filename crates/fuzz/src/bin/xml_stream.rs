@@ -39,7 +39,8 @@ fn parse(input: &[u8], piece_bytes: usize) -> Vec<XmlEvent> {
 
 fn read_from_host(input: &[u8]) {
     let domain = BareJid::parse("conference.localhost").unwrap();
-    let mut stream = ToHost::begin(domain.clone(), vec![domain], "secret".to_owned(), PeerLimits { unproven: LIMITS, proven: LIMITS });
+    let mut stream =
+        ToHost::begin(domain.clone(), vec![domain], "secret".to_owned(), PeerLimits { unproven: LIMITS, proven: LIMITS });
 
     for piece in input.chunks(piece_bytes(input)) {
         stream.push(piece);
