@@ -50,10 +50,11 @@ fn every_character_is_sent_once_through_ten_kills() {
 fn kill_node_of_user(team: &Team) {
     let dev = &team.0.dev;
 
-    // The page is never at the third node, because one of the first two always runs.
+    // The page is never at the third node, because one of the first two always runs. But that node may adopt its parked session.
     let node_of_user = || {
-        let listed = dev.admin(3).command("session").args(["list", "--account", "user", "--json"]).output().ok()?;
-        serde_json::from_slice::<Value>(&listed.stdout).ok()?[0]["node"].as_u64()
+        let listed = dev.admin(3).command("session").args(["list", "--account", "user", "--parked", "--json"]).output().ok()?;
+        let sessions: Value = serde_json::from_slice(&listed.stdout).ok()?;
+        sessions[0]["node"].as_u64().filter(|_| sessions[0]["parked"] == false)
     };
 
     let node = within(STEP_LIMIT, "the user's session", node_of_user);
