@@ -11,7 +11,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::runtime::Runtime;
 
 use super::build::workspace;
-use super::{admin, applications, ban_list, certificate, imports, moderation, names, teams, undoing};
+use super::{admin, applications, ban_list, certificate, erasures, imports, keeping, moderation, names, teams, undoing};
 use crate::arena::wait::{START_LIMIT, within};
 use crate::traffic::client::{ClusterClient, SERVICE, is_subject};
 use crate::traffic::phones::http::{FILES_URL, Slot, UPLOAD_SERVICE};
@@ -38,8 +38,8 @@ pub(super) fn record(commit: &str, program: &Path) -> Result<(), String> {
 fn fill(program: &Path, nodes: u32, dir: &Path) -> Result<(), String> {
     let mut command = Command::new(program);
     command.args(["dev", "--port", "0", "--nodes", &nodes.to_string(), "--dir"]).arg(dir);
-    // The archived message and the file must not expire.
-    command.env("CONCLAVE_ARCHIVE_DAYS", "0").env("CONCLAVE_FILES_DAYS", "0");
+    // The archived messages and the files must not expire.
+    command.env("CONCLAVE_ARCHIVE_DAYS", "0").env("CONCLAVE_FILES_DAYS", "archive");
     command.env("CONCLAVE_FILES_URL", FILES_URL);
     command.env("CONCLAVE_ZONE", "rack-a").env("CONCLAVE_MACHINE", "shelf");
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
@@ -57,7 +57,7 @@ fn fill(program: &Path, nodes: u32, dir: &Path) -> Result<(), String> {
     });
     let furnished = door.and_then(|(door, web)| {
         Runtime::new().map_err(|error| error.to_string())?.block_on(furnish(&door, web));
-        administer(program, dir, &door)
+        administer(program, dir, &door, web)
     });
     let ended = end(&mut dev);
     furnished.and(ended)?;
@@ -67,9 +67,11 @@ fn fill(program: &Path, nodes: u32, dir: &Path) -> Result<(), String> {
 }
 
 /// Runs the administrator's commands. The last one writes the backup.
-fn administer(program: &Path, dir: &Path, door: &str) -> Result<(), String> {
+fn administer(program: &Path, dir: &Path, door: &str, web: SocketAddr) -> Result<(), String> {
     let node = dir.join("node1");
     let run = |words: &[&str]| admin::run(program, &node, words).map(drop);
+
+    erasures::furnish(program, &node)?;
 
     run(&["user", "source", "clerk", "ldap", "--subject", "4711"])?;
     run(&["user", "invite", "reader"])?;
@@ -81,6 +83,7 @@ fn administer(program: &Path, dir: &Path, door: &str) -> Result<(), String> {
 
     moderation::furnish(program, &node, door)?;
     undoing::furnish(program, &node, door)?;
+    keeping::furnish(program, &node, door, web)?;
     run(&["user", "lockout", "binder"])?;
     certificate::save_status(program, &node)?;
     ban_list::follow(program, &node).map_err(|error| format!("the ban list: {error}"))?;

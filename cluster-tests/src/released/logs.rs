@@ -10,7 +10,7 @@ use conclave_testkit::mock_backend::{MockBackend, SECRET};
 use tokio::runtime::Runtime;
 
 use super::build::{cargo_in, source, succeed, workspace};
-use super::{applications, imports, moderation, names, teams, undoing};
+use super::{applications, erasures, imports, keeping, moderation, names, teams, undoing};
 use crate::arena::faults::Class;
 use crate::arena::runner::upgrade::scenarios::{CONTACTS, FILES_URL, play_all, scenarios};
 use crate::arena::runner::{Order, Programs, run};
@@ -85,6 +85,7 @@ fn of_scenarios(program: &Path) -> Result<Vec<u8>, String> {
 /// A live message ends the import.
 fn of_imports(program: &Path) -> Result<Vec<u8>, String> {
     let ground = Ground::new(&program.to_string_lossy(), 1).with("CONCLAVE_ARCHIVE_DAYS", "0");
+    let ground = ground.with_side_ports().with(FILES_URL.0, FILES_URL.1);
 
     let backend = MockBackend::start();
     let secret = tempfile::NamedTempFile::new().map_err(|error| error.to_string())?;
@@ -93,6 +94,8 @@ fn of_imports(program: &Path) -> Result<Vec<u8>, String> {
     let ground = ground.with("CONCLAVE_BACKEND_SECRET_FILE", &secret.path().to_string_lossy());
 
     let arena = Arena::start(ground.with("CONCLAVE_LOG_ENTRIES_KEPT", ALL))?;
+    erasures::furnish(program, &arena.node_dir(1))?;
+
     for words in imports::COMMANDS.into_iter().chain(applications::COMMANDS).chain(teams::COMMANDS).chain(names::COMMANDS) {
         arena.tell(1, words)?;
     }
@@ -101,6 +104,10 @@ fn of_imports(program: &Path) -> Result<Vec<u8>, String> {
     let door = arena.doors().of(1).ok_or("the node has no address")?;
     moderation::furnish(program, &arena.node_dir(1), &door)?;
     undoing::furnish(program, &arena.node_dir(1), &door)?;
+
+    let ports = arena.doors().side_ports().pop().ok_or("the node has no port for files")?;
+    keeping::furnish(program, &arena.node_dir(1), &door, ports.web)?;
+
     Runtime::new().map_err(|error| error.to_string())?.block_on(async {
         let (mut visitor, room) = (ClusterClient::must_open(&door, "user", "desk").await, imports::ROOM);
         visitor.enter(room, "Ada").await;

@@ -65,7 +65,8 @@ fn migrate_without_node_3(recording: &Path) -> bool {
 /// Lets node 3 catch up, raises the level, and stops the cluster.
 fn raised(dir: TempDir) -> TempDir {
     let mut server = open(dir, "3");
-    server.dev.admin(1).succeeds("cluster upgrade", &format!("the feature level is {FEATURE_LEVEL} now"));
+    // A recording of the newest level has it already. The caller checks the level after the restart.
+    server.dev.admin(1).run("cluster upgrade").success();
     server.dev.terminate();
 
     let stopped = std::mem::replace(&mut server.dev.dir, tempfile::tempdir().unwrap());

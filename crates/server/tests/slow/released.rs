@@ -2,6 +2,7 @@
 
 mod level_20;
 mod level_21;
+mod level_22;
 
 use std::fs;
 use std::net::SocketAddr;
@@ -48,6 +49,9 @@ const WITHOUT_NAMES: &str = "5c0d26c4";
 /// This later one had no trash, site-only rooms or imported direct messages yet.
 const WITHOUT_TRASH: &str = "2e358767";
 
+/// This later one had no accounts or files in the trash, and no older parts of archives yet.
+const WITHOUT_OLDER_PARTS: &str = "b5c69f2d";
+
 /// This second recording of a release has other data in its accounts, and neither files nor imports.
 const WITH_OTHER_ACCOUNTS: &str = "0381c844-second";
 
@@ -67,12 +71,12 @@ fn what_released_versions_have_stored_still_opens() {
                 // The data must be served from the first moment on.
                 let nodes = name.rsplit_once("nodes").unwrap().1;
                 let server = open(dir, nodes);
-                check_migrated(&server.dev.node_dir(1));
+                check_level(&release.commit, &server.dev.node_dir(1));
                 check(&release.commit, server.c2s, server.web(1), &server.dev.node_dir(1), false);
                 opened += 1;
             } else {
                 let node = restore(&path, dir.path());
-                check_migrated(&node.dir);
+                check_level(&release.commit, &node.dir);
                 check(&release.commit, node.status().addresses.c2s[0], web(&node), &node.dir, true);
                 restored += 1;
             }
@@ -126,6 +130,9 @@ pub fn check(commit: &str, c2s: SocketAddr, web: SocketAddr, node: &Path, is_res
     if ![WITHOUT_NAMES, WITHOUT_TRASH].contains(&commit) {
         level_21::check(c2s, node);
     }
+    if !is_below_level_22(commit) {
+        level_22::check(c2s, web, node);
+    }
 
     // This comes last, because it removes a member.
     check_group(c2s, node);
@@ -148,15 +155,33 @@ fn restore(backup: &Path, dir: &Path) -> Serving {
     CONCLAVE.serve(dir, &format!("websocket = ['127.0.0.1:0']\n{WITHOUT_TLS}"))
 }
 
-/// The level rises no further than it must, and no default closes the rooms of an older cluster.
-fn check_migrated(node: &Path) {
-    assert_eq!(CONCLAVE.admin(node).status().unwrap()["feature_level"], FEATURE_LEVEL_MIN);
+fn is_below_level_22(commit: &str) -> bool {
+    let lists: [&[&str]; 6] = [
+        &WITHOUT_MEDIA,
+        &WITHOUT_ACCOUNTS,
+        &WITHOUT_FILES,
+        &WITHOUT_UNARCHIVED,
+        &WITHOUT_EVENTS,
+        &[WITHOUT_IMPORTS, WITHOUT_GROUPS, WITHOUT_NAMES, WITHOUT_TRASH, WITHOUT_OLDER_PARTS, WITH_OTHER_ACCOUNTS],
+    ];
+    lists.iter().any(|list| list.contains(&commit))
+}
+
+/// The level rises no further than it must, and only a cluster that was founded at level 22 has that level's defaults.
+fn check_level(commit: &str, node: &Path) {
+    let has_new_defaults = !is_below_level_22(commit);
+
+    let level = if has_new_defaults { level_22::LEVEL } else { FEATURE_LEVEL_MIN };
+    assert_eq!(CONCLAVE.admin(node).status().unwrap()["feature_level"], level.max(FEATURE_LEVEL_MIN));
 
     let settings = CONCLAVE.run(node, &["settings", "list"]).success();
-    assert!(settings.lines().any(|line| line.starts_with("site_only_rooms") && line.contains("false")), "{settings}");
+    let value_of = |key: &str| settings.lines().find_map(|line| line.strip_prefix(key)).unwrap().trim().to_owned();
 
-    // The previous release must be able to run the cluster.
-    assert!(settings.lines().any(|line| line.starts_with("files_days") && !line.contains("archive")), "{settings}");
+    // No default may close the rooms of an older cluster.
+    assert_eq!(value_of("site_only_rooms"), has_new_defaults.to_string(), "{settings}");
+
+    // A program of level 21 cannot read `archive`, and must be able to run an older cluster.
+    assert_eq!(value_of("files_days") == "archive", has_new_defaults, "{settings}");
 }
 
 fn check_media(c2s: SocketAddr) {
