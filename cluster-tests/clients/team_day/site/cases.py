@@ -93,9 +93,11 @@ def drill(site: Site) -> None:
     page = (ROOT / "docs/operations/drill.md").read_text()
     examples, talk, kills = (next(block for block in code_blocks(page) if part in block) for part in DRILLS)
 
-    assert "talk: passed" in site.first.run(talk)
+    fails(site.first, talk, "survives no failure")
+
     site.grow()
     site.second.run("conclave cluster wait")
+    assert "talk: passed" in site.first.run(talk)
 
     printed = site.second.run(f"{kills.strip()} --yes")
     assert printed.count("resumed within") == 3 and "4 passed, 0 failed" in printed, printed
