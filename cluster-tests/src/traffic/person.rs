@@ -43,6 +43,9 @@ pub(super) const KNOCK_AGAIN: Duration = Duration::from_millis(100);
 const NO_ANSWER: &str = "no answer at the door";
 const STREAM_ERROR: &str = "stream error ";
 
+/// The stream error of a node that drains or stops.
+const SHUTDOWN: &str = "system-shutdown";
+
 pub(super) struct Person {
     pub stage: Arc<Stage>,
     /// The person's index in the parts of the cast.
@@ -119,6 +122,7 @@ impl Person {
             let end = self.live_through_breaks(&mut session).await;
             self.end_burst(&mut session);
             node = session.node;
+            let is_turned_away = matches!(&end, End::Cut(why) if why.ends_with(SHUTDOWN)) && !self.is_in_all(&session);
             let why = match &end {
                 End::Cut(why) => format!("cut off: {why}"),
                 End::BreakOff | End::Forsake | End::Late => "cut off: by itself".to_owned(),
@@ -138,7 +142,9 @@ impl Person {
                 End::Late => session.resume_late(&stage.doors).await,
                 End::Cut(_) | End::BreakOff => drop(session),
             }
-            node = self.rest(node).await;
+
+            // A draining node can end a new session before its joins. Two rests in a row would outlast the grace of the old seats.
+            node = if is_turned_away { node + 1 } else { self.rest(node).await };
         }
     }
 
