@@ -78,7 +78,7 @@ async fn run(listener: std::net::TcpListener, node: SocketAddr, mut line: watch:
         let accepting = accept(listener, node, line.clone());
         tokio::select! {
             accepted = accepting => accepted?,
-            _ = line.wait_for(|line| !line.is_listening) => {}
+            refusing = line.wait_for(|line| !line.is_listening) => if refusing.is_err() { return Ok(()) },
         }
 
         // What is under way still arrives, until the handle is dropped.
