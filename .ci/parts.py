@@ -118,9 +118,9 @@ def peers() -> list[Step]:
 
 
 def site() -> list[Step]:
-    """The cases mostly wait for the timeouts of clients."""
+    """Its graphical clients can starve the nodes of a test beside them."""
     install = Step("install-site", Queue.TOOLS, ".ci/site --install")
-    return [Step("site", Queue.LIGHT_TESTS, f".ci/site {OPTIMISED_PROGRAM}", [install, OPTIMISED], LACKS_APT)]
+    return [Step("site", Queue.TESTS, f".ci/site {OPTIMISED_PROGRAM}", [install, OPTIMISED], LACKS_APT)]
 
 
 def deploy() -> list[Step]:
