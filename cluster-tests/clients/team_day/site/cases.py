@@ -96,7 +96,8 @@ def drill(site: Site) -> None:
     fails(site.first, talk, "survives no failure")
 
     site.grow()
-    site.second.run("conclave cluster wait")
+    # A new node starts before its relay, so it can have an alarm until its next probe.
+    until("no node has an alarm", lambda: site.second.run("conclave cluster wait").strip() == "healthy")
     assert "talk: passed" in site.first.run(talk)
 
     printed = site.second.run(f"{kills.strip()} --yes")
