@@ -42,8 +42,3 @@ impl Interrupts {
         Err(format!("stopped by {name}"))
     }
 }
-
-/// A count with its noun, such as `1 room` or `2 rooms`.
-fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
-}

@@ -10,5 +10,6 @@ mod drill;
 #[path = "../../daemon/src/fixtures.rs"]
 mod fixtures;
 mod node_command;
+mod plural;
 #[cfg(test)]
 mod scripted_node;

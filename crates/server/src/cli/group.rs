@@ -13,6 +13,7 @@ use conclave_daemon::terminal;
 
 use crate::args::AsJson;
 use crate::cli::{listing, trash};
+use crate::plural::counted;
 
 #[derive(Args, Debug)]
 pub struct GroupArgs {
@@ -92,12 +93,12 @@ fn ask(request: &impl SocketRequest<Output = GroupShown>, args: &GroupArgs) -> R
 
 /// As in `Sales (id 1): 2 members, contacts; rooms: sales@conference.example.org`.
 fn summary(TeamRow { id, name, contacts, ldap, ldap_filter, member_count, rooms }: &TeamRow) -> String {
-    let members = if *member_count == 1 { "member" } else { "members" };
+    let members = counted(*member_count, "member");
     let contacts = if *contacts { "contacts" } else { "no contacts" };
     let ldap = if *ldap { ", takes new LDAP accounts" } else { "" };
     let filter = ldap_filter.as_ref().map(|filter| format!(", follows {filter}")).unwrap_or_default();
     let rooms = if rooms.is_empty() { "none".to_owned() } else { rooms.join(", ") };
-    format!("{name} (id {id}): {member_count} {members}, {contacts}{ldap}{filter}; rooms: {rooms}")
+    format!("{name} (id {id}): {members}, {contacts}{ldap}{filter}; rooms: {rooms}")
 }
 
 /// Where the shards differ from what the operator may expect.

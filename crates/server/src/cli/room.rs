@@ -27,6 +27,7 @@ use crate::args::{AsJson, ListArgs, NodeArgs, WithJson};
 use crate::cli::listing::json;
 use crate::cli::{effect, trash};
 use crate::complaint::complain;
+use crate::plural::counted;
 
 #[derive(Subcommand, Clone, Debug)]
 pub enum RoomCommand {
@@ -229,9 +230,9 @@ fn show(request: RoomShow, node: &WhichNode, form: &AsJson) -> Result<String, Cl
 }
 
 fn of_room(line: &RoomRow) -> String {
-    let plural = if line.occupants == 1 { "" } else { "s" };
+    let occupants = counted(line.occupants, "occupant");
     let detached = if line.detached == 0 { String::new() } else { format!(", {} of them detached", line.detached) };
     let kind = if line.persistent { "persistent" } else { "temporary" };
     let traits: String = line.traits.iter().map(|word| format!(", {word}")).collect();
-    format!("{} occupant{plural}{detached}; {kind}{traits}", line.occupants)
+    format!("{occupants}{detached}; {kind}{traits}")
 }

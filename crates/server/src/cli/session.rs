@@ -7,6 +7,7 @@ use conclave_daemon::admin::operations::sessions::{SessionEnd, SessionList, Sess
 
 use crate::args::{AsJson, NodeArgs};
 use crate::cli::listing;
+use crate::plural::counted;
 
 #[derive(Subcommand, Debug)]
 pub enum SessionCommand {
@@ -36,8 +37,7 @@ pub fn run(NodeArgs { command, node }: &NodeArgs<SessionCommand>) -> Result<Stri
         }
         SessionCommand::End(request) => {
             let SessionsEnded { sessions } = obtain(node, request)?;
-            let plural = if sessions == 1 { "" } else { "s" };
-            format!("{sessions} session{plural} closed\n")
+            format!("{} closed\n", counted(sessions, "session"))
         }
     })
 }

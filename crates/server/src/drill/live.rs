@@ -14,9 +14,10 @@ use conclave_daemon::admin::operations::upkeep::GetStatus;
 use conclave_xmpp::{BareJid, FullJid};
 use tokio::time::sleep;
 
+use super::Interrupts;
 use super::report::{Case, Report};
 use super::talk::{Cast, Entrance, Findings, Person, Talk};
-use super::{Interrupts, counted};
+use crate::plural::counted;
 use site::Site;
 
 pub(crate) use outage::{Commands, Outage};

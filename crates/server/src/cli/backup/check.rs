@@ -9,6 +9,7 @@ use conclave_xmpp::Timestamp;
 
 use super::{name_of, open, refused};
 use crate::complaint::complain;
+use crate::plural::counted;
 
 /// Reads a backup to its end, which verifies it.
 pub(super) fn read(file: &Path) -> Result<(BackupHeader, Contents), CliError> {
@@ -54,7 +55,6 @@ pub(super) fn complain_with_advice(contents: &Contents, advice: &str) {
 
 /// What is in a backup, in a few words.
 pub(super) fn summary(head: &BackupHeader, contents: &Contents) -> String {
-    let counted = |count: u64, one: &str| format!("{count} {one}{}", if count == 1 { "" } else { "s" });
     let (accounts, rooms) = (counted(contents.accounts, "account"), counted(contents.rooms, "room"));
     let files = match contents.files_named {
         0 => String::new(),

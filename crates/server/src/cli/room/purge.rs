@@ -16,6 +16,7 @@ use serde_json::json;
 
 use super::messages::for_people;
 use crate::complaint::complain;
+use crate::plural::counted;
 
 /// How long a step is retried. This outlasts a failover.
 const RETRIES_MAX: Duration = Duration::from_secs(20);
@@ -67,10 +68,12 @@ impl PurgeArgs {
         }
 
         let Totals { messages, failures } = totals;
+        let total = counted(messages, "message");
         if self.yes {
-            print(out, &format!("retracted {messages} messages"))?;
+            print(out, &format!("retracted {total}"))?;
         } else if !self.json {
-            print(out, &format!("found {messages} messages; --yes retracts them"))?;
+            let advice = if messages == 0 { "" } else { "; retract with --yes" };
+            print(out, &format!("found {total}{advice}"))?;
             if self.rooms.is_empty() {
                 complain(&"--yes also wipes the sender's undelivered direct messages of that period, which no command lists");
             }

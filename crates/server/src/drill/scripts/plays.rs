@@ -12,8 +12,8 @@ use conclave_xmpp::BareJid;
 use super::plan::Plan;
 use super::receipts::{Receipts, double, unnamed_error};
 use crate::dev::throwaway::Throwaway;
-use crate::drill::counted;
 use crate::drill::report::{Case, Report};
+use crate::plural::counted;
 
 /// A cluster moves homes by itself, to balance them. A play in which the home moves before the kill is repeated.
 const TRIES_MAX: usize = 5;

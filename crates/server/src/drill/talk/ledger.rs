@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::time::Instant;
 
-use crate::drill::counted;
+use crate::plural::counted;
 
 /// A message's id is its number in the whole talk.
 pub(super) type MessageId = usize;
