@@ -13,6 +13,11 @@ pub fn attach(machine: &mut Machine, orders: Orders) -> Disk {
     disk
 }
 
+/// The disk has ample space, however full the real one is.
+pub fn spacious() -> Orders {
+    Orders { volume: Some(LimitedVolume { size: 20_000 << 20, taken: 0 }), ..Orders::default() }
+}
+
 /// The disk is not full, but has less than twice its reserve of 1 GiB.
 pub fn nearly_full() -> Orders {
     Orders { volume: Some(LimitedVolume { size: 20_000 << 20, taken: 18_200 << 20 }), ..Orders::default() }

@@ -7,7 +7,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use conclave_cluster::erasure::UndoWindow;
 use conclave_meta::Limit;
 use conclave_muc::{ClockGaps, ClockTime};
-use conclave_preload::{Clock, Orders};
+use conclave_preload::Clock;
 use conclave_testkit::mock_bucket::MockBucket;
 use conclave_testkit::{CLUSTER_LIMIT, Cluster, assert_fails_with, within};
 use conclave_xmpp::Timestamp;
@@ -225,7 +225,7 @@ fn an_early_deletion_of_segments_is_found() {
 #[test]
 fn one_low_disk_ends_the_wait_for_its_messages_and_for_all_copies_of_its_files() {
     let mut site = Site::start(3, None, None);
-    let disk = faulty_disk::attach(&mut site.cluster[3], Orders::default());
+    let [_, _, disk] = [1, 2, 3].map(|machine| faulty_disk::attach(&mut site.cluster[machine], faulty_disk::spacious()));
     age(&mut site);
     site.fill("new");
     site.lower_limits("");
