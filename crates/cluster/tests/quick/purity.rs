@@ -192,8 +192,13 @@ const DAEMON_LAYERS: &[&[&str]] = &[
 ];
 
 /// The same for `server`.
-const SERVER_LAYERS: &[&[&str]] =
-    &[&["args", "complaint", "fixtures", "node_command", "scripted_node"], &["dev"], &["drill"], &["cli"], &["lib", "main"]];
+const SERVER_LAYERS: &[&[&str]] = &[
+    &["args", "complaint", "fixtures", "node_command", "plural", "scripted_node"],
+    &["dev"],
+    &["drill"],
+    &["cli"],
+    &["lib", "main"],
+];
 
 #[test]
 fn a_folder_of_node_imports_only_lower_layers() {
