@@ -30,7 +30,7 @@ pub struct ListedAuditRow {
     pub action: String,
     /// The arguments of the call that are not secret, or the login user that a command has named. A text that was cut ends in an ellipsis
     pub arguments: String,
-    /// What the call does, as a sentence. Absent for commands, whose `action` is a sentence, and for rows from before feature level 21
+    /// What the call does, as a sentence. Absent for commands, whose `action` is a sentence, and for rows that an older version wrote
     #[serde(skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
     /// `unknown` if the action still runs, its node has crashed, or the cluster has not confirmed it
