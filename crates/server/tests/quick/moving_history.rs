@@ -174,6 +174,34 @@ fn the_files_retractions_and_those_of_commands_wipe_imported_messages() {
     assert!(is_stored("kept"));
 }
 
+/// A line whose file names no account.
+fn line_of_nick(id: &str, nick: &str) -> String {
+    let attributes = format!("from='hall@conference.localhost/{nick}' type='groupchat'");
+    result(id, conclave_node::ticks::wall_clock().0 - 5 * DAY_MS, &message(&attributes, &format!("<body>{id}</body>")))
+}
+
+#[test]
+fn a_purge_fails_until_it_has_the_nick_for_imported_messages_without_an_account() {
+    let hall = Hall::start("0");
+    // The first room of a purge is read, and later ones are probed.
+    hall.admin().run("room create attic --owner user@localhost").success();
+
+    // More than a page precedes the nicks, and their ids look like ejabberd's. One step cannot retract all of Romeo's.
+    let named = (0..210).map(|number| line(&format!("1700000000{number:06}"), 9, "user3", "<body/>"));
+    let of_romeo = (0..22).map(|number| line_of_nick(&format!("r{number}"), "Romeo"));
+    let file = Vec::from_iter(named.chain(of_romeo).chain([line_of_nick("kept", "Juliet")]));
+    hall.admin().run(&hall.import(&file, "")).success();
+
+    let purge = "room purge --sender user2@localhost --since";
+    hall.admin().fails(&format!("{purge} 30d"), "hall@conference.localhost: imported messages of that period name only a nick");
+    hall.admin().succeeds(&format!("{purge} 2d"), "found 0 messages");
+
+    hall.admin().succeeds(&format!("{purge} 30d --nick Romeo"), "found 22 messages");
+    hall.admin().succeeds(&format!("{purge} 30d --nick Romeo --yes"), "retracted 22 messages");
+    hall.admin().succeeds(&format!("{purge} 30d --nick Romeo"), "found 0 messages");
+    hall.admin().succeeds(&format!("{purge} 30d --nick Juliet"), "found 1 message");
+}
+
 #[test]
 fn a_merge_gives_an_account_in_use_its_messages_and_changes_nothing_else() {
     let dir = tempfile::tempdir().unwrap();

@@ -50,7 +50,7 @@ fn a_room_arrives_in_two_runs_and_clients_page_by_the_old_ids() {
     expect![[r#"
         exit status: 0
         dry run: nothing was changed
-        warning: messages do not name the account of their sender, so no purge finds them; moderators can retract each
+        warning: messages do not name the account of their sender, so a purge finds them only by `--nick`
           harbour@conference.localhost: 2
         left out: characters of the nick "Ju\u{e000}liet", which becomes "Juliet"
           harbour@conference.localhost
@@ -60,7 +60,7 @@ fn a_room_arrives_in_two_runs_and_clients_page_by_the_old_ids() {
         messages: 3 new
 
         exit status: 0
-        warning: messages do not name the account of their sender, so no purge finds them; moderators can retract each
+        warning: messages do not name the account of their sender, so a purge finds them only by `--nick`
           harbour@conference.localhost: 1
         left out: the option allow_subscription has no equivalent
           harbour@conference.localhost
@@ -68,7 +68,7 @@ fn a_room_arrives_in_two_runs_and_clients_page_by_the_old_ids() {
         messages: 2 new
 
         exit status: 0
-        warning: messages do not name the account of their sender, so no purge finds them; moderators can retract each
+        warning: messages do not name the account of their sender, so a purge finds them only by `--nick`
           harbour@conference.localhost: 2
         left out: characters of the nick "Ju\u{e000}liet", which becomes "Juliet"
           harbour@conference.localhost
@@ -159,7 +159,7 @@ fn each_bad_file_is_named_and_costs_no_other() {
         exit status: 1
         warning: a later run cannot put a message between others; correct the refused ones before the first import
           faulty@conference.localhost
-        warning: messages do not name the account of their sender, so no purge finds them; moderators can retract each
+        warning: messages do not name the account of their sender, so a purge finds them only by `--nick`
           twice@conference.localhost: 2
         left out: characters of the nick "Ju\u{e000}liet", which becomes "Juliet"
           cut@conference.localhost

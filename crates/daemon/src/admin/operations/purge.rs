@@ -2,6 +2,7 @@
 //! retracted message has no sender. So any node can take the next step, and repeating one is safe.
 
 mod files;
+mod nicks;
 mod places;
 mod scan;
 mod undelivered;
@@ -20,7 +21,7 @@ use tokio::time::sleep;
 use super::archive::example_message;
 use super::in_time;
 use crate::admin::api::calls::{Call, Verb};
-use crate::admin::api::schema::{AccountName, PurgeCursor, ReasonText, RoomName, Time};
+use crate::admin::api::schema::{AccountName, Nick, PurgeCursor, ReasonText, RoomName, Time};
 use crate::admin::message_json::MessageJson;
 use crate::admin::{AdminContext, AdminError, AdminResult, Audit, Effect, LIST_MAX, Operation, Reason, room_actions};
 use scan::Scan;
@@ -36,6 +37,10 @@ pub struct SenderMessages {
     /// The sender: romeo or romeo@example.org. It may be deleted, or of another server. @example.net means all users of that server
     #[schemars(with = "AccountName")]
     pub account: String,
+    /// Also the imported messages that name this nick and no account. Without it, a room that has such messages is a failure
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<Nick>")]
+    pub nick: Option<String>,
     /// No messages before this time. An earlier account of the same name would match too
     #[schemars(with = "Time")]
     pub since: String,
@@ -65,7 +70,7 @@ pub struct Purge {
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 pub struct SenderPage {
-    /// The messages, sorted by room and then by time. A page can be empty although more follow
+    /// The messages, sorted by room and then by time, with those of `nick` last. A page can be empty although more follow
     pub messages: Vec<FoundMessage>,
     #[serde(flatten)]
     pub end: StepEnd,
@@ -137,7 +142,8 @@ impl fmt::Display for SenderMessages {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let until = self.until.as_deref().unwrap_or("now");
         let room = self.room.as_deref().unwrap_or("all rooms");
-        write!(f, "the messages of {:?} from {} until {until} in {room}", self.account, self.since)
+        let nick = self.nick.as_ref().map(|nick| format!(" and of the nick {nick:?}")).unwrap_or_default();
+        write!(f, "the messages of {:?}{nick} from {} until {until} in {room}", self.account, self.since)
     }
 }
 

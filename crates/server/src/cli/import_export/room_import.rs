@@ -28,8 +28,7 @@ const WIDENED: &str = "--widen undoes these later decisions";
 
 const MERGED: &str = "the room keeps its options and affiliations, so its present readers can read the added messages too";
 
-const WITHOUT_SENDERS: &str =
-    "messages do not name the account of their sender, so no purge finds them; moderators can retract each";
+const WITHOUT_SENDERS: &str = "messages do not name the account of their sender, so a purge finds them only by `--nick`";
 
 /// What the operator has chosen for the rooms.
 #[derive(Clone, Copy)]

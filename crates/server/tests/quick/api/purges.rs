@@ -96,7 +96,7 @@ fn a_purge_finds_each_room_with_a_match_among_those_without() {
     let mut spammer = uploader(&api.node);
 
     let mut spammed = Vec::new();
-    for number in 10..46_u32 {
+    for number in 10..76_u32 {
         let room = format!("r{number}");
         let body = json!({"name": room}).to_string();
         assert_eq!(api.ask("POST /v1/rooms", &[&token, JSON], body.as_bytes()).status, 201);

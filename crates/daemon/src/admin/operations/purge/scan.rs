@@ -1,6 +1,9 @@
 //! One bounded step through the archives of all rooms.
 //!
-//! The cursor `PLACE/ID` continues in that room after that message. `PLACE` alone continues with the next room.
+//! Each room has two passes: one finds the account's messages, and one the imported messages that name only a nick.
+//!
+//! The cursor `PLACE/ID` continues the first pass in that room after that message, and `nicks:PLACE/ID` the second. `PLACE` alone
+//! continues with the next room.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -9,17 +12,17 @@ use conclave_muc::archive::MessageSearch;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::Node;
 use conclave_node::ticks::wall_clock;
-use conclave_xmpp::{BareJid, Stamp, Timestamp};
+use conclave_xmpp::{BareJid, Nick, Stamp, Timestamp};
 use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, timeout_at};
 
 use super::places::{Place, Places, Scope, exists};
-use super::{PurgeFailure, SenderMessages, StepEnd};
+use super::{PurgeFailure, SenderMessages, StepEnd, nicks};
 use crate::admin::message_json::MessageJson;
 use crate::admin::operations::archive::{MessagePage, search_room};
 use crate::admin::room_actions::NotDone;
 use crate::admin::rooms::Rooms as _;
-use crate::admin::{AdminError, Reason};
+use crate::admin::{AdminError, LIST_MAX, Reason};
 
 /// The maximum number of pages that one step reads. A home scans up to 10,000 messages for each. Probes do not count: the
 /// number of listed rooms and [`STEP_MAX`] bound them.
@@ -32,8 +35,21 @@ const STEP_MAX: Duration = Duration::from_secs(5);
 /// than a search without a match. This is half of a node's archive readers, so clients keep the others.
 const PROBES_ABREAST: usize = 4;
 
+/// No address of a room begins like this.
+const NICKS_PREFIX: &str = "nicks:";
+
+const NICK_NEEDED: &str = "imported messages of that period name only a nick; give the sender's with `room purge --nick`";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pass {
+    Account,
+    Nicks,
+}
+
 pub(super) struct Scan<'a> {
     node: &'a Node,
+    nick: Option<Nick>,
+    pass: Pass,
     /// Its `after` is the position in the present place, and its `max` the number of messages left to this step.
     search: MessageSearch,
     places: Places<'a>,
@@ -50,6 +66,7 @@ pub(super) struct Scan<'a> {
 impl<'a> Scan<'a> {
     pub async fn begin(asked: SenderMessages, max: usize, node: &'a Node) -> Result<Scan<'a>, AdminError> {
         let sender = parse_sender(&asked.account, node)?;
+        let nick = asked.nick.as_deref().map(parse_nick).transpose()?;
         let only = asked.room.map(|room| node.domains().room(&room)).transpose()?;
         let scope = Scope { only, since: start_of(&asked.since, asked.until.as_deref()) };
         if let Some(since) = scope.since {
@@ -57,7 +74,8 @@ impl<'a> Scan<'a> {
         }
 
         let cursor = asked.cursor.unwrap_or_default();
-        let (last, after) = cursor.split_once('/').map_or((cursor.as_str(), None), |(place, id)| (place, Some(id.to_owned())));
+        let (pass, position) = cursor.strip_prefix(NICKS_PREFIX).map_or((Pass::Account, &*cursor), |rest| (Pass::Nicks, rest));
+        let (last, after) = position.split_once('/').map_or((position, None), |(place, id)| (place, Some(id.to_owned())));
         let mut places = Places::after(last, after.is_some(), scope, node).await?;
 
         // The unfinished room may have left the trash.
@@ -73,6 +91,8 @@ impl<'a> Scan<'a> {
         };
         Ok(Scan {
             node,
+            nick,
+            pass: if is_same_place { pass } else { Pass::Account },
             search,
             places,
             page: None,
@@ -97,7 +117,8 @@ impl<'a> Scan<'a> {
 
             let Some(mut page) = self.page.take() else {
                 // Even a stalled step reads a page, so that its cursor moves.
-                if self.pages_left == 0 || self.search.max == 0 || (is_late && self.pages_left < PAGES_MAX) {
+                let is_spent = self.pages_left == 0 || (is_late && self.pages_left < PAGES_MAX);
+                if self.search.max == 0 || (is_spent && !self.is_between_passes()) {
                     break;
                 }
                 self.read(&place).await?;
@@ -124,34 +145,47 @@ impl<'a> Scan<'a> {
         StepEnd { failures: self.failures, next: self.places.has_more().then_some(self.cursor) }
     }
 
-    /// Moves past the message `id`, or else past the room.
+    /// Moves past the message `id`, or else past the present pass.
     fn advance(&mut self, place: &Place, id: Option<String>) {
-        match &id {
-            Some(id) => self.cursor = format!("{place}/{id}"),
-            None => {
-                self.cursor = place.to_string();
-                self.places.advance();
-            }
+        match (self.pass, &id) {
+            (Pass::Account, Some(id)) => self.cursor = format!("{place}/{id}"),
+            (Pass::Account, None) => self.pass = Pass::Nicks,
+            (Pass::Nicks, Some(id)) => self.cursor = format!("{NICKS_PREFIX}{place}/{id}"),
+            (Pass::Nicks, None) => self.leave(place),
         }
         self.search.after = id;
     }
 
+    fn leave(&mut self, place: &Place) {
+        self.cursor = place.to_string();
+        self.places.advance();
+        self.pass = Pass::Account;
+        self.search.after = None;
+    }
+
+    /// No cursor names this position, so the step goes on. The next read is only a probe.
+    fn is_between_passes(&self) -> bool {
+        self.pass == Pass::Nicks && self.search.after.is_none()
+    }
+
     async fn read(&mut self, place: &Place) -> Result<(), AdminError> {
-        self.pages_left -= 1;
+        self.pages_left -= u32::from(!self.is_between_passes());
+
+        let search = self.pass.search(&self.search);
         let room = &place.room;
-        let request = place.ask(ServiceRequest::Search(Box::new(self.search.clone())));
-        let mut found = search_room(self.node, room, &self.search, &request).await?;
+        let request = place.ask(ServiceRequest::Search(Box::new(search.clone())));
+        let mut found = search_room(self.node, room, &search, &request).await?;
 
         // An outage of the shard fails the step. But one unreadable archive must not keep the caller from all later rooms.
         if found.as_ref().is_err_and(|why| why.reason() == Reason::Unavailable) {
             exists(room, self.node).await?;
-            found = search_room(self.node, room, &self.search, &request).await?;
+            found = search_room(self.node, room, &search, &request).await?;
         }
 
-        match found {
+        match found.map(|page| self.select(room, page)) {
             // The next rooms probably have no match either.
-            Ok(page) if is_empty_end(&page) => {
-                self.advance(place, None);
+            Ok(page) if self.pass == Pass::Nicks && is_empty_end(&page) => {
+                self.leave(place);
                 self.skip_rooms_without_match().await;
             }
             Ok(mut page) => {
@@ -160,13 +194,30 @@ impl<'a> Scan<'a> {
                 self.page = Some(page);
             }
             // The room has ended since it was listed.
-            Err(NotDone::NoRoom) => self.advance(place, None),
+            Err(NotDone::NoRoom) => self.leave(place),
             Err(why) => {
                 self.note_failure(room, None, why.refusal(room));
-                self.advance(place, None);
+                self.leave(place);
             }
         }
         Ok(())
+    }
+
+    /// The sender's messages on a page of the present pass.
+    fn select(&mut self, room: &BareJid, page: MessagePage) -> MessagePage {
+        if self.pass == Pass::Account {
+            return page;
+        }
+
+        let page = nicks::without_account(page);
+        match &self.nick {
+            Some(nick) => nicks::of_nick(page, nick.as_str(), self.search.max),
+            None if page.messages.is_empty() => page,
+            None => {
+                self.note_failure(room, None, AdminError::invalid(format!("{room}: {NICK_NEEDED}")));
+                MessagePage { messages: Vec::new(), next: None }
+            }
+        }
     }
 
     /// Stops at a room that may have a match, or whose search fails. The step then reads that room like any other.
@@ -177,16 +228,37 @@ impl<'a> Scan<'a> {
         let mut probes = stream::iter(places).map(|place| without_match(place, &search, node)).buffered(PROBES_ABREAST);
 
         while let Ok(Some(Some(place))) = timeout_at(self.deadline, probes.next()).await {
-            self.advance(&place, None);
+            self.leave(&place);
         }
+    }
+}
+
+impl Pass {
+    /// What this pass asks a room, given the search for the account.
+    fn search(self, of_account: &MessageSearch) -> MessageSearch {
+        if self == Pass::Account {
+            return of_account.clone();
+        }
+
+        // In most rooms, the first message shows that nothing of the period is imported.
+        let max = if of_account.after.is_none() { 1 } else { LIST_MAX };
+        MessageSearch { sender: None, max, ..of_account.clone() }
     }
 }
 
 /// Returns `place` if it certainly has no match.
 async fn without_match(place: Place, search: &MessageSearch, node: &Node) -> Option<Place> {
+    if !is_empty_end(&probe(&place, search, node).await?) {
+        return None;
+    }
+
+    let first = probe(&place, &Pass::Nicks.search(search), node).await?;
+    is_empty_end(&nicks::without_account(first)).then_some(place)
+}
+
+async fn probe(place: &Place, search: &MessageSearch, node: &Node) -> Option<MessagePage> {
     let request = place.ask(ServiceRequest::Search(Box::new(search.clone())));
-    let found = search_room(node, &place.room, search, &request).await;
-    matches!(found, Ok(Ok(page)) if is_empty_end(&page)).then_some(place)
+    search_room(node, &place.room, search, &request).await.ok()?.ok()
 }
 
 fn is_empty_end(page: &MessagePage) -> bool {
@@ -210,6 +282,10 @@ fn check_reached(since: Timestamp) -> Result<(), AdminError> {
         )));
     }
     Ok(())
+}
+
+fn parse_nick(text: &str) -> Result<Nick, AdminError> {
+    Nick::parse(text).map_err(|_| AdminError::invalid(format!("{text:?} is not a valid nick")))
 }
 
 /// An account, or another server as `@example.net`. The address of a room is refused, because as a filter it would match everybody.

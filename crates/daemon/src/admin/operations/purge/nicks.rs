@@ -1,0 +1,60 @@
+//! An import may know a sender only by its nick, so a search by account misses those messages. No index finds them either. But
+//! imported messages precede the room's own, so a scan can stop at the first of those.
+
+use conclave_muc::archive::place_of;
+
+use crate::admin::message_json::MessageJson;
+use crate::admin::operations::archive::MessagePage;
+
+/// A log stays below this index, although a restore moves it to the time in microseconds. The ids of ejabberd consist of digits
+/// too, and would name a higher one.
+const LOG_INDEX_MAX: u64 = 1 << 53;
+
+/// Reduces an unfiltered page to its imported messages without an account. The result has no `next` if the imported ones end here.
+pub(super) fn without_account(mut page: MessagePage) -> MessagePage {
+    if let Some(first_own) = page.messages.iter().position(is_from_conclave) {
+        page.messages.truncate(first_own);
+        page.next = None;
+    }
+
+    page.messages.retain(|message| message.nick.is_some() && message.jid.is_none() && !message.retracted);
+    page
+}
+
+/// Keeps the first `max` messages of `nick`.
+pub(super) fn of_nick(mut page: MessagePage, nick: &str, max: usize) -> MessagePage {
+    page.messages.retain(|message| message.nick.as_deref() == Some(nick));
+
+    if page.messages.len() > max {
+        page.messages.truncate(max);
+        page.next = page.messages.last().and_then(|last| last.id.clone());
+    }
+    page
+}
+
+fn is_from_conclave(message: &MessageJson) -> bool {
+    message.id.as_deref().and_then(place_of).is_some_and(|index| index <= LOG_INDEX_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use conclave_muc::message_view::MessageView;
+
+    use super::*;
+
+    #[test]
+    fn only_the_ids_of_other_servers_count_as_imported() {
+        let after_restore = format!("{:016x}0123456789abcdef", 1_800_000_000_000_000_u64);
+        let cases = [
+            ("000000000000002a0123456789abcdef", true),
+            (&after_restore, true),
+            ("1700000000123456", false),
+            ("0b9f1c52-7d1e-4c0a-9a55-3c1f0e6d2b77", false),
+        ];
+
+        for (id, expected) in cases {
+            let message = MessageJson::from(MessageView { id: Some(id.to_owned()), ..MessageView::default() });
+            assert_eq!(is_from_conclave(&message), expected, "{id}");
+        }
+    }
+}
