@@ -17,6 +17,7 @@ mod fixtures;
 pub mod http;
 mod open_rooms;
 mod restart;
+pub mod restored;
 pub mod run;
 pub mod sheet;
 pub mod stun;

@@ -251,6 +251,8 @@ impl Running {
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::disk_pressure::relieve(running.node.clone())));
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::archive_limit::watch(running.node.clone())));
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::trash_expiry::follow(running.node.clone())));
+        let unmarking = crate::restored::unmark_when_complete(running.node.clone());
+        tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(unmarking));
         tasks::spawn(admin::events::record(running.node.clone()));
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(memory::watch(running.node.metrics.alarms.clone())));
         tasks::spawn(

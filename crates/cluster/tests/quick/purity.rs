@@ -182,7 +182,7 @@ const NODE_LAYERS: &[&[&str]] = &[
 
 /// The same for `daemon`.
 const DAEMON_LAYERS: &[&[&str]] = &[
-    &["args", "coturn", "fixtures", "http", "open_rooms", "sheet", "stun", "terminal", "upload_host"],
+    &["args", "coturn", "fixtures", "http", "open_rooms", "restored", "sheet", "stun", "terminal", "upload_host"],
     &["acme"],
     &["restart"],
     &["admin"],

@@ -15,6 +15,8 @@ mod warnings;
 
 use conclave_node::accounts::source_health::LoginProbe;
 use conclave_node::sessions::gateway_state::GatewayStatus;
+use std::num::NonZeroU32;
+
 use conclave_node::shards::inventory::NodeInventory;
 use conclave_node::telemetry::about::NodeEvent;
 use schemars::JsonSchema;
@@ -80,6 +82,10 @@ pub struct ClusterStatus {
     /// Those moves, by shard. A shard can have several, which are then in order.
     #[serde(default)]
     pub moves: Vec<MoveRow>,
+    /// The number of nodes that have yet to join a restored cluster. Only the restored node knows it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
+    pub nodes_to_join: Option<NonZeroU32>,
     /// All nodes, by number.
     pub nodes: Vec<NodeRow>,
     /// Meta first, then the shards by number.

@@ -72,6 +72,9 @@ fn complete(mut status: ClusterStatus, node: &Node, events: &[NodeEvent]) -> Clu
     status.look_ahead(ticks::unix_seconds().0, meta.topology().last_backup().map(|time| time.0));
     status.moves_pending = meta.topology().shards_to_move().len().try_into().unwrap_or(u32::MAX);
 
+    status.nodes_to_join = crate::restored::nodes_to_join(node);
+    status.warnings.extend(status.joins_left());
+
     let obstacle = meta.topology().against_five_replicas().filter(|_| meta.topology().wants_five_replicas());
     status.warnings.extend(obstacle.map(|why| format!("`shard_replicas` is 5, but {why}")));
 

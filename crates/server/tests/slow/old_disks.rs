@@ -73,9 +73,15 @@ fn a_cluster_from_a_restored_backup_refuses_no_node_after_a_crash() {
     dirs.iter().for_each(|dir| fs::remove_dir_all(dir).unwrap());
     CONCLAVE.at(&dirs[0], &["backup", "restore"]).arg(&backup).execute().success();
 
+    cluster.spawn([1]);
+    cluster.admin(1).await_status("the restored node", |status: &ClusterStatus| status.nodes_to_join.is_some());
+    cluster.admin(1).fails("cluster wait --timeout 2", "2 of the nodes in `seeds`");
+    cluster.crash([1]);
+
     for _ in 0..2 {
         assert_all_return(&mut cluster);
         cluster.admin(3).succeeds("user list", "romeo");
         cluster.crash(cluster.all());
     }
+    assert!(!dirs[0].join("restored").exists(), "a cluster that shrinks would wait for its former nodes");
 }

@@ -111,6 +111,12 @@ impl ClusterStatus {
         texts
     }
 
+    /// A sentence about the nodes that a restored cluster still lacks.
+    pub fn joins_left(&self) -> Option<String> {
+        let count = self.nodes_to_join?;
+        Some(format!("{count} of the nodes in `seeds` or `initial_nodes` must still join the restored cluster"))
+    }
+
     /// One sentence for each obstacle of the `awaited` moves.
     pub fn move_obstacles(&self, awaited: AwaitedMoves) -> Vec<String> {
         let mut obstacles: Vec<&MoveObstacle> = self.awaited(awaited).flat_map(|line| &line.obstacle).collect();

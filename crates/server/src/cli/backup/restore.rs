@@ -4,6 +4,7 @@ use std::io::Write;
 use std::path::Path;
 
 use conclave_daemon::admin::call::CliError;
+use conclave_daemon::restored::mark;
 use conclave_daemon::run::data_directory;
 use conclave_daemon::terminal;
 use conclave_meta::{Acme, FEATURE_LEVEL, FEATURE_LEVEL_MIN, Reconciled};
@@ -29,6 +30,8 @@ pub(super) fn restore(
     let acme = old_dir.map(certificate_in).transpose()?;
     let restored = restore::restore(dir, Extras { peer, acme }, backup);
     let restored = restored.map_err(|error| refused(format!("{} was not restored: {error}", name_of(file))))?;
+    mark(dir).map_err(|error| refused(format!("{} is restored, but cannot be marked as such: {error}", dir.display())))?;
+
     complain_of(&restored.contents);
     let head = &restored.head;
     let missing = restored.contents.missing(head);

@@ -72,6 +72,9 @@ fn await_rest(asked: &ClusterWait, which: &WhichNode, out: &mut impl Write) -> R
         if !stay_blocked {
             reasons.extend(status.moves_left(awaited));
         }
+        if !follows_restart {
+            reasons.extend(status.joins_left());
+        }
         if reasons.is_empty() { Ok(Ok(status)) } else { Err(Pending::new(reasons.join("; "), &status)) }
     })?
 }
