@@ -37,7 +37,7 @@ async fn fill_and_destroy(cluster: MeasuredCluster, messages: u32) -> Result<Spa
     writer.send(messages).await?;
     let full = settled_bytes(&cluster).await?;
 
-    cluster.ask(&["room", "destroy", ROOM]).await?;
+    cluster.ask(&["room", "destroy", ROOM, "--now"]).await?;
     let left = settled_bytes(&cluster).await?;
 
     cluster.end().await?;
