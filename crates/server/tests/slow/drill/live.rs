@@ -54,8 +54,11 @@ fn each_node_goes_down_in_turn_and_nothing_is_lost() {
 #[test]
 fn the_node_starts_again_after_a_signal_and_a_degraded_cluster_is_refused() {
     let dev = cluster("3");
-    let commands = dev.node_commands();
     let drill = || dev.live_drill(&dev.doors());
+
+    // The node outlives the command, as it does on a busy machine.
+    let mut commands = dev.node_commands();
+    commands.kill.insert_str(0, r#"kill() { (sleep 1; command kill "$@") & }; "#);
 
     let rest = interrupt(drill().args(commands.flags()).args(["--yes", "--for", "1"]), "taking node 2 down", Signal::INT);
     assert!(rest.contains("starting node 2") && rest.contains("FAILED stopped by SIGINT") && !rest.contains("node 3"), "{rest}");
