@@ -193,7 +193,7 @@ fn a_purge_fails_until_it_has_the_nick_for_imported_messages_without_an_account(
     hall.admin().run(&hall.import(&file, "")).success();
 
     let purge = "room purge --sender user2@localhost --since";
-    hall.admin().fails(&format!("{purge} 30d"), "hall@conference.localhost: imported messages of that period name only a nick");
+    hall.admin().fails(&format!("{purge} 30d"), "hall@conference.localhost: messages of that period name only a nick");
     hall.admin().succeeds(&format!("{purge} 2d"), "found 0 messages");
 
     hall.admin().succeeds(&format!("{purge} 30d --nick Romeo"), "found 22 messages");

@@ -23,6 +23,9 @@ use crate::common::files::web;
 use crate::common::peer::last;
 use crate::common::{CONCLAVE, DevServer, RawClient, Reach, join};
 
+/// These releases kept only a room's history, which names no accounts.
+const WITHOUT_ARCHIVES: [&str; 3] = ["017f495", "6f18778", "1e0c760"];
+
 /// These releases were recorded without a vCard, pictures and an archive that never expires.
 const WITHOUT_MEDIA: [&str; 4] = ["017f495", "6f18778", "1e0c760", "f96fe42"];
 /// These later ones had no rosters, PEP or archives of accounts yet.
@@ -88,6 +91,9 @@ fn what_released_versions_have_stored_still_opens() {
 /// Checks all that the release `commit` has recorded. This changes the data, so it works only once.
 pub fn check(commit: &str, c2s: SocketAddr, web: SocketAddr, node: &Path, is_restored: bool) {
     check_room(c2s);
+    if WITHOUT_ARCHIVES.contains(&commit) {
+        check_purge_by_nick(node);
+    }
     if WITHOUT_MEDIA.contains(&commit) {
         return;
     }
@@ -182,6 +188,16 @@ fn check_level(commit: &str, node: &Path) {
 
     // A program of level 21 cannot read `archive`, and must be able to run an older cluster.
     assert_eq!(value_of("files_days") == "archive", has_new_defaults, "{settings}");
+}
+
+fn check_purge_by_nick(node: &Path) {
+    let admin = CONCLAVE.admin(node);
+    admin.await_balanced();
+
+    let purge = "room purge library --since 2020-01-01T00:00:00Z --sender";
+    admin.fails(&format!("{purge} user2@localhost"), "name only a nick");
+    admin.succeeds(&format!("{purge} user@localhost --nick Ada"), "found 1 message");
+    admin.succeeds(&format!("{purge} user2@localhost --nick Ada --yes"), "retracted 1 message");
 }
 
 fn check_media(c2s: SocketAddr) {

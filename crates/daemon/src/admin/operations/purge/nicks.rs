@@ -1,19 +1,22 @@
-//! An import may know a sender only by its nick, so a search by account misses those messages. No index finds them either. But
-//! imported messages precede the room's own, so a scan can stop at the first of those.
+//! An import may know a sender only by its nick, and so did a room before feature level 4. A search by account misses those
+//! messages, and no index finds them. But they precede all others, so a scan can stop at the first one that Conclave archived itself.
 
 use conclave_muc::archive::place_of;
 
 use crate::admin::message_json::MessageJson;
 use crate::admin::operations::archive::MessagePage;
 
-/// A log stays below this index, although a restore moves it to the time in microseconds. The ids of ejabberd consist of digits
-/// too, and would name a higher one.
+/// Before feature level 4, the ids were shorter.
+const ID_DIGITS: usize = 32;
+
+/// A log stays below this index, although a restore moves it to the time in microseconds. Another server's id may consist of
+/// hex digits too, and would name a higher one.
 const LOG_INDEX_MAX: u64 = 1 << 53;
 
-/// Reduces an unfiltered page to its imported messages without an account. The result has no `next` if the imported ones end here.
+/// Reduces an unfiltered page to its old messages without an account. The result has no `next` if the old ones end here.
 pub(super) fn without_account(mut page: MessagePage) -> MessagePage {
-    if let Some(first_own) = page.messages.iter().position(is_from_conclave) {
-        page.messages.truncate(first_own);
+    if let Some(first_new) = page.messages.iter().position(was_archived_when_sent) {
+        page.messages.truncate(first_new);
         page.next = None;
     }
 
@@ -32,8 +35,9 @@ pub(super) fn of_nick(mut page: MessagePage, nick: &str, max: usize) -> MessageP
     page
 }
 
-fn is_from_conclave(message: &MessageJson) -> bool {
-    message.id.as_deref().and_then(place_of).is_some_and(|index| index <= LOG_INDEX_MAX)
+fn was_archived_when_sent(message: &MessageJson) -> bool {
+    let id = message.id.as_deref().filter(|id| id.len() == ID_DIGITS);
+    id.and_then(place_of).is_some_and(|index| index <= LOG_INDEX_MAX)
 }
 
 #[cfg(test)]
@@ -43,18 +47,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_ids_of_other_servers_count_as_imported() {
+    fn the_ids_of_other_servers_and_of_the_first_levels_count_as_old() {
         let after_restore = format!("{:016x}0123456789abcdef", 1_800_000_000_000_000_u64);
         let cases = [
             ("000000000000002a0123456789abcdef", true),
             (&after_restore, true),
+            ("000000000000002a01234567", false),
             ("1700000000123456", false),
+            ("0b9f1c527d1e4c0a9a553c1f0e6d2b77", false),
             ("0b9f1c52-7d1e-4c0a-9a55-3c1f0e6d2b77", false),
         ];
 
         for (id, expected) in cases {
             let message = MessageJson::from(MessageView { id: Some(id.to_owned()), ..MessageView::default() });
-            assert_eq!(is_from_conclave(&message), expected, "{id}");
+            assert_eq!(was_archived_when_sent(&message), expected, "{id}");
         }
     }
 }

@@ -1,6 +1,6 @@
 //! One bounded step through the archives of all rooms.
 //!
-//! Each room has two passes: one finds the account's messages, and one the imported messages that name only a nick.
+//! Each room has two passes: one finds the account's messages, and one the old messages that name only a nick.
 //!
 //! The cursor `PLACE/ID` continues the first pass in that room after that message, and `nicks:PLACE/ID` the second. `PLACE` alone
 //! continues with the next room.
@@ -38,7 +38,7 @@ const PROBES_ABREAST: usize = 4;
 /// No address of a room begins like this.
 const NICKS_PREFIX: &str = "nicks:";
 
-const NICK_NEEDED: &str = "imported messages of that period name only a nick; give the sender's with `room purge --nick`";
+const NICK_NEEDED: &str = "messages of that period name only a nick; give the sender's with `room purge --nick`";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pass {
@@ -240,7 +240,7 @@ impl Pass {
             return of_account.clone();
         }
 
-        // In most rooms, the first message shows that nothing of the period is imported.
+        // In most rooms, the first message shows that nothing of the period is that old.
         let max = if of_account.after.is_none() { 1 } else { LIST_MAX };
         MessageSearch { sender: None, max, ..of_account.clone() }
     }
