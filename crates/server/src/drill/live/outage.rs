@@ -66,19 +66,19 @@ impl Outage {
 
         report.say(&format!("taking node {} down: {}", self.node, self.kill));
         let mut killing = shell(&self.kill).spawn().map_err(|cause| format!("cannot run /bin/sh: {cause}"))?;
-        let down = interrupts.unless_interrupted(self.keep_down(&mut killing, &before, site, talk, time)).await;
+        let down = interrupts.unless_interrupted(self.keep_down(&mut killing, &before, site, talk, time)).await.flatten();
 
         // A kill that is still under way could overtake the start.
         let _ = timeout(talk.cast().patience, killing.wait()).await;
         let _ = killing.kill().await;
 
-        // After a signal, the node may still be dying. Its successor would then find the ports taken.
+        // After a signal or a failure, the node may still be dying. Its successor would then find the ports taken.
         if down.is_err() {
-            let gone = self.await_down(&before, site, talk.cast().patience / 4);
+            let gone = self.await_down(&before, site, talk.cast().patience / 4, Some(&mut *report));
             let _ = interrupts.unless_interrupted(gone).await;
         }
 
-        let played = match (down.flatten(), self.start(interrupts, report).await) {
+        let played = match (down, self.start(interrupts, report).await) {
             (Ok(None), Ok(())) => return interrupts.unless_interrupted(self.await_node(&before, site, talk, report)).await?,
             (Ok(Some(losses)), _) => Ok(losses),
             (Err(failure), _) | (Ok(None), Err(failure)) => Err(failure),
@@ -124,7 +124,7 @@ impl Outage {
 
         // The command can fail although it has worked: `ssh HOST poweroff -f` does.
         let limit = if ended.is_ok() { talk.cast().patience } else { talk.cast().patience / 4 };
-        let gone = talk.during(self.await_down(before, site, limit)).await;
+        let gone = talk.during(self.await_down(before, site, limit, None)).await;
         match (gone.map_err(|failure| self.blame(before, failure))?, ended) {
             (Ok(()), _) => {}
             (Err(_), Err(cause)) => return Err(format!("the command of --kill {cause}, and node {} still runs", self.node)),
@@ -138,7 +138,7 @@ impl Outage {
         Ok((!is_complete).then(|| talk.take_findings()))
     }
 
-    async fn await_down(&self, before: &Before, site: &Site, limit: Duration) -> Result<(), String> {
+    async fn await_down(&self, before: &Before, site: &Site, limit: Duration, report: Option<&mut Report>) -> Result<(), String> {
         let has_gone = async || match site.status().await {
             Ok(status) => {
                 let line = self.line(&status)?;
@@ -147,7 +147,7 @@ impl Outage {
             Err(_) if self.is_local => Ok(()),
             Err(cause) => Err(cause),
         };
-        until(&format!("node {} is down", self.node), limit, None, has_gone).await
+        until(&format!("node {} is down", self.node), limit, report, has_gone).await
     }
 
     /// A signal at the terminal also ends the command, and so can a closed pipe. Neither reaches its second run.
