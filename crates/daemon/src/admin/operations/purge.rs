@@ -37,7 +37,7 @@ pub struct SenderMessages {
     /// The sender: romeo or romeo@example.org. It may be deleted, or of another server. @example.net means all users of that server
     #[schemars(with = "AccountName")]
     pub account: String,
-    /// Also the imported messages that name this nick and no account. Without it, a room that has such messages is a failure
+    /// Also the imported or very old messages that name this nick and no account. Without it, a room that has such messages is a failure
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Nick>")]
     pub nick: Option<String>,

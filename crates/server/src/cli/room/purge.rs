@@ -31,7 +31,7 @@ pub struct PurgeArgs {
     /// The account that sent the messages. It may be deleted, or of another server. @example.net means all users of that server
     #[arg(long, value_name = "JID")]
     sender: String,
-    /// Also the imported messages that name this nick and no account. Without it, the command fails for each room that has such messages
+    /// Also the imported or very old messages that name this nick and no account. Without it, the command fails for each room that has such messages
     #[arg(long, value_name = "NICK")]
     nick: Option<String>,
     /// No messages before this time: 2h for two hours ago, or 2026-01-31T14:05:09Z. An earlier account of the name would match too

@@ -10,7 +10,7 @@ use crate::admin::operations::archive::MessagePage;
 const ID_DIGITS: usize = 32;
 
 /// A log stays below this index, although a restore moves it to the time in microseconds. Another server's id may consist of
-/// hex digits too, and would name a higher one.
+/// hex digits too, but nearly always names a higher one.
 const LOG_INDEX_MAX: u64 = 1 << 53;
 
 /// Reduces an unfiltered page to its old messages without an account. The result has no `next` if the old ones end here.
