@@ -21,6 +21,10 @@ const EVERY_MS: usize = 6000;
 /// How long the person reads nothing after a burst; up to twice as long.
 const BUSY_MS: usize = 500;
 
+/// How long the person stays away if its connection breaks. Only then do pages surely wait in the node's queue, because a socket
+/// takes them all. A slow machine needs this long to answer half a burst, and the session must still be resumable afterwards.
+const AWAY: Duration = Duration::from_secs(2);
+
 /// The duration of the pause that the client then makes before every fourth stanza.
 const SLOWLY: Duration = Duration::from_millis(1);
 
@@ -53,12 +57,15 @@ impl Person {
         for room in rooms.into_iter().cycle().take(QUERIES) {
             self.ask(session, room, archive::newest(PAGE)).await?;
         }
-        let breaks = self.breaks.is_some() && self.bursts.made % 2 == 1;
-        if breaks {
+
+        if self.breaks.is_some() && self.bursts.made % 2 == 1 {
             session.break_off(true).await;
+            sleep(AWAY).await;
+            return Err(End::BreakOff);
         }
+
         sleep(self.at_least(BUSY_MS)).await;
-        if breaks { Err(End::BreakOff) } else { Ok(()) }
+        Ok(())
     }
 
     /// Notes the time of a burst as one in which late answers are not the fault of the cluster.
